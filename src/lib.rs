@@ -10,7 +10,8 @@
 //!
 //! ```
 //! use hermod::{
-//!     Buffer, Config, Ended, Engine, connectors::{GeneratorConfig, GeneratorSource, StdoutSink, StdoutSinkConfig},
+//!     Buffer, Config, Engine, WorkflowOutcome,
+//!     connectors::{GeneratorConfig, GeneratorSource, StdoutSink, StdoutSinkConfig},
 //! };
 //!
 //! # #[tokio::main(flavor = "current_thread")]
@@ -23,7 +24,7 @@
 //!     .config(Config { max_retries: 5, ..Config::default() })
 //!     .start()
 //!     .await?;
-//! assert_eq!(running.ended().await, Ended::Completed);
+//! assert_eq!(running.ended().await, WorkflowOutcome::Completed);
 //! # Ok(())
 //! # }
 //! ```

@@ -78,7 +78,7 @@ async fn i3_nothing_is_acknowledged_without_dead_letter_queue() {
     let WorkflowOutcome::Failed { error } = workflow.ended().await else {
         panic!("must fail")
     };
-    assert!(error.contains("no log for dead letters"), "{error}");
+    assert!(error.contains("no log to store dead letters in"), "{error}");
     assert_eq!(source.acknowledged(), 0);
     assert_eq!(workflow.status().state, WorkflowRunState::Failed);
 }
@@ -219,7 +219,7 @@ async fn i8_full_backlog_rejects_pushes_without_affecting_other_workflows() {
             .map(|problem| problem.reason)
     };
     let reason = reported_reason().expect("who is refused is shown");
-    assert!(reason.contains("senders are refused"), "{reason}");
+    assert!(reason.contains("rejecting senders"), "{reason}");
     unlimited
         .ingress()
         .unwrap()

@@ -72,7 +72,7 @@ async fn i4_dead_letters_precede_new_messages_and_block_their_key() {
     assert_eq!(ids_and_kinds, [("a1", "rejected"), ("a2", "waits")]);
     assert_eq!(
         dead_letters[1].reason,
-        "waits for dead letter 0 of the same key"
+        "waiting for dead letter 0, which has the same key"
     );
     stop(&workflow).await;
 

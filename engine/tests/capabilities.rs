@@ -392,7 +392,7 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
     assert!(
         dead_letter
             .reason
-            .starts_with("a row of `orders` with key `42` takes 2"),
+            .starts_with("a row of `orders` with key `42` is 2"),
         "{}",
         dead_letter.reason
     );
@@ -599,7 +599,7 @@ async fn running_source_accepts_commands_and_reports_status() {
     .await;
     workflow.drain(Duration::from_secs(5)).await;
     let error = workflow.ask_source(command).await.unwrap_err();
-    assert_eq!(error.to_string(), "the source is not being read");
+    assert_eq!(error.to_string(), "the source is not running");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -610,5 +610,5 @@ async fn push_source_rejects_commands() {
     let workflow = engine(None).start(plan).await.unwrap();
     let request = workflow.ask_source(SourceCommand::snapshot(Vec::new()));
     let error = request.await.unwrap_err();
-    assert_eq!(error.to_string(), "the source is not being read");
+    assert_eq!(error.to_string(), "the source is not running");
 }

@@ -112,7 +112,7 @@ async fn i3_dead_letters_outlast_sink_outage_and_are_mirrored_on_drain() {
     let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
     wait_until("the status says it", || {
         let reason = workflow.status().reason.unwrap_or_default();
-        reason.starts_with("dead letter sink `letters`: the other side is gone")
+        reason.starts_with("dead-letter sink `letters`: the other side is gone")
     })
     .await;
     wait_until("letters", || workflow.status().dead_letters == Some(3)).await;

@@ -92,7 +92,7 @@ async fn malformed_row_is_fixed_and_replayed_without_blocking_others() {
     assert_eq!(broken.origin, DeadLetterOrigin::Node("source".into()));
     assert_eq!(
         broken.reason,
-        "line 3: the row has 3 fields, and there are 2 columns"
+        "line 3: the row has 3 fields, but there are 2 columns"
     );
     assert_eq!(&*broken.message.id, "a/1");
     let payload = br#"{"id":"2","name":"Ben","column_3":"Bo"}"#;

@@ -34,7 +34,7 @@ fn step_reference_lists_every_type() {
     let mut text = String::new();
     for node in node_types() {
         text += &format!(
-            "\n## `{}`: {}\n\n{}\n\nFor example `{}`:\n\n| key | type | default | what |\n|---|---|---|---|\n",
+            "\n## `{}`: {}\n\n{}\n\nExample: `{}`\n\n| key | type | default | description |\n|---|---|---|---|\n",
             node.kind, node.title, node.summary, node.example
         );
         for field in reference_keys(&node.schema) {
@@ -64,7 +64,7 @@ fn language_reference_lists_every_function() {
             .or_default()
             .push(signature);
     }
-    let mut text = "\n## Functions\n\nWhat stands in brackets may be left out. Each function is described in [Vector's reference](https://vector.dev/docs/reference/vrl/functions/).\n\n| About | Functions |\n|---|---|\n".to_owned();
+    let mut text = "\n## Functions\n\nArguments in brackets are optional. Each function is described in [Vector's reference](https://vector.dev/docs/reference/vrl/functions/).\n\n| Category | Functions |\n|---|---|\n".to_owned();
     for (category, signatures) in by_category {
         text += &format!("| {category} | {} |\n", signatures.join(", "));
     }

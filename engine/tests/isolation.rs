@@ -76,7 +76,7 @@ fn assert_panicked(ended: &WorkflowOutcome, component: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn i13_source_panic_fails_its_workflow() {
     for (method, component) in [
-        ("probe", "the intake task"),
+        ("probe", "the source reader task"),
         ("open", "source `in`"),
         ("read", "source `in`"),
         ("close", "stopping the workflow"),

@@ -148,7 +148,7 @@ async fn lookup_outage_is_waited_out_without_dead_letters() {
         reason.contains(text)
     };
     wait_until("it says why", || {
-        reason_contains("node `once` has no answer of source `doubles` yet: the database is away")
+        reason_contains("step `once` cannot get a response from source `doubles` yet: the database is away")
     })
     .await;
     doubles.0.is_misconfigured.store(true, SeqCst);
@@ -188,6 +188,6 @@ async fn rejected_key_fails_only_its_message() {
     let reason = dlq.get(0).unwrap().reason;
     assert_eq!(
         reason,
-        "`doubles` cannot be asked for this: it is no number"
+        "cannot look up this key in `doubles`: it is no number"
     );
 }

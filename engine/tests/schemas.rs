@@ -67,7 +67,7 @@ async fn schema_violation_is_dead_lettered_once_and_others_are_delivered() {
     let dead_letter = dlq.get(0).unwrap();
     assert_eq!(
         dead_letter.reason,
-        "does not fit schema `order`, version 3: `/total` is text and not a number"
+        "does not match schema `order`, version 3: `/total` must be a number, but is a string"
     );
     assert_eq!(dead_letter.sinks, ["a", "b"]);
     assert!(
@@ -140,7 +140,7 @@ async fn accept_annotates_violation_and_keeps_payload() {
     });
     assert_eq!(
         violations.collect::<Vec<_>>(),
-        [None, Some("`/total` is no whole number of 32 bits")]
+        [None, Some("`/total` is not a 32-bit integer")]
     );
     assert_eq!(written[1].payload.bytes(), r#"{ "total": 2.50 }"#);
 }
@@ -179,7 +179,7 @@ fn trace_reports_schema_violation() {
     let failure = trace.steps[0].failure.as_deref();
     assert_eq!(
         failure,
-        Some("does not fit schema `order`: the message is text and not a whole number")
+        Some("does not match schema `order`: the message must be an integer, but is a string")
     );
     assert_eq!(trace.steps.len(), 1);
 }

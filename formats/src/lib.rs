@@ -20,13 +20,13 @@
 //! This crate knows nothing about connectors or workflows.
 //!
 //! ```
-//! use hermod_formats::{Decoded, decoder};
+//! use hermod_formats::{DecoderOutput, decoder};
 //! use hermod_sdk::Message;
 //! use serde_json::json;
 //!
 //! let settings = json!({"format": "csv"});
 //! let decoder = decoder(settings.as_object().unwrap()).unwrap();
-//! let mut decoded = Decoded::default();
+//! let mut decoded = DecoderOutput::default();
 //! decoder.decode(&Message::new("a", "id;name\n1;Ann\n2;Ben\n"), &mut decoded).unwrap();
 //! let last = decoded.take().pop().unwrap().message;
 //! assert_eq!((&*last.id, &*last.payload.bytes()), ("a/1", &br#"{"id":"2","name":"Ben"}"#[..]));

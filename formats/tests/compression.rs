@@ -35,7 +35,7 @@ fn messagepack_preserves_values_and_rejects_unrepresentable_numbers() {
     ] {
         let reason = decode_body(&settings, data.to_vec()).unwrap_err();
         assert!(
-            reason.starts_with("payload is no MessagePack: byte "),
+            reason.starts_with("payload is not valid MessagePack at byte "),
             "{reason}"
         );
     }
@@ -73,7 +73,7 @@ fn any_format_can_be_compressed() {
         let settings = json!({"format": "json", "compression": compression});
         let reason = decode_body(&settings, bomb).unwrap_err();
         assert!(
-            reason.contains("more than 32 MiB"),
+            reason.contains("exceeds 32 MiB"),
             "{compression}: {reason}"
         );
     }

@@ -149,8 +149,8 @@ fn invalid_event_in_batch_fails_alone() {
     let reasons: Vec<_> = parts.iter().map(|(_, broken)| broken.as_deref()).collect();
     let expected = [
         None,
-        Some("is no event: it has no `specversion`"),
-        Some("has `data` and `data_base64`"),
+        Some("invalid CloudEvent: `specversion` is missing"),
+        Some("invalid CloudEvent: `data` and `data_base64` are mutually exclusive"),
     ];
     assert_eq!(reasons, expected);
     assert_eq!(text(&parts[1].0), r#"{"id":"2"}"#);

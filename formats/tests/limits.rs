@@ -23,7 +23,7 @@ fn decode(settings: &Value, data: Vec<u8>) -> Result<Vec<Value>, String> {
 #[track_caller]
 fn assert_rejected(settings: &Value, data: Vec<u8>, reason: &str) {
     let Err(error) = decode(settings, data) else {
-        panic!("decoded, although it {reason}");
+        panic!("expected an error containing `{reason}`");
     };
     assert!(error.contains(reason), "{error}");
 }
@@ -68,7 +68,7 @@ fn i9_protobuf_size_is_checked_before_decoding() {
     assert_rejected(&settings, keys.collect(), "is too large");
     assert_rejected(&settings, field(5, &vec![0; 500_000]), "is too large");
     let nested = (0..2_000).fold(Vec::new(), |inner, _| field(3, &inner));
-    assert_rejected(&settings, nested, "nested too deep");
+    assert_rejected(&settings, nested, "too deeply nested");
     let any = |inner: &[u8]| {
         [
             field(1, b"type.googleapis.com/google.protobuf.Any"),
@@ -77,7 +77,7 @@ fn i9_protobuf_size_is_checked_before_decoding() {
         .concat()
     };
     let chain = (0..5_000).fold(Vec::new(), |inner, _| any(&inner));
-    assert_rejected(&settings, field(4, &chain), "nested too deep");
+    assert_rejected(&settings, field(4, &chain), "too deeply nested");
 
     let item = [
         field(1, b"type.googleapis.com/Item"),
@@ -151,9 +151,9 @@ fn i9_compressed_text_with_too_many_values_is_rejected() {
         compressed(",".repeat(6_000_000)),
         "more than 5000000 fields",
     );
-    assert_rejected(&csv, "a,".repeat(100_001).into(), "a row of more than");
+    assert_rejected(&csv, "a,".repeat(100_001).into(), "a row has more than");
     let unclosed = format!("\"{}", "a,".repeat(100_001));
-    assert_rejected(&csv, unclosed.into(), "a row of more than");
+    assert_rejected(&csv, unclosed.into(), "a row has more than");
     // Repeated names are numbered in linear time.
     let wide = format!("{}a\n{}1\n", "a,".repeat(20_000), "1,".repeat(20_000));
     assert_eq!(decode(&csv, wide.into()).unwrap()[0]["a_20001"], "1");

@@ -84,7 +84,7 @@ fn reference() -> String {
                 text += ", has no other keys.\n";
                 continue;
             }
-            text += ":\n\n| key | type | default | what |\n|---|---|---|---|\n";
+            text += ":\n\n| key | type | default | description |\n|---|---|---|---|\n";
             for field in keys {
                 let default = field.default.replace("null", "–");
                 let description = field.what.replace('|', "\\|");

@@ -83,8 +83,8 @@ fn malformed_rows_are_flagged_without_affecting_others() {
     let found = decode_body(&csv, "a,b\n1,2\n3\n5,6,7\n\n9,10\n").unwrap();
     let expected = [
         r#"{"a":"1","b":"2"}"#,
-        r#"line 3: the row has 1 fields, and there are 2 columns: {"a":"3"}"#,
-        r#"line 4: the row has 3 fields, and there are 2 columns: {"a":"5","b":"6","column_3":"7"}"#,
+        r#"line 3: the row has 1 fields, but there are 2 columns: {"a":"3"}"#,
+        r#"line 4: the row has 3 fields, but there are 2 columns: {"a":"5","b":"6","column_3":"7"}"#,
         r#"{"a":"9","b":"10"}"#,
     ];
     assert_eq!(found, expected);
@@ -92,7 +92,7 @@ fn malformed_rows_are_flagged_without_affecting_others() {
     assert_eq!(decode_body(&keep, "a,b\n3\n").unwrap(), [r#"{"a":"3"}"#]);
     let unclosed = decode_body(&csv, "a,b\n1,\"2\n").unwrap();
     assert!(
-        unclosed[0].starts_with("line 2: a quote opens and is never closed"),
+        unclosed[0].starts_with("line 2: unclosed quote"),
         "{unclosed:?}"
     );
 }
@@ -130,7 +130,7 @@ fn decodes_json_from_lines_arrays_and_nested_lists() {
         broken,
         [
             "{\"n\":1}",
-            "line 2: is no JSON: expected ident: n=2",
+            "line 2: invalid JSON: expected ident: n=2",
             "{\"n\":3}"
         ]
     );
@@ -143,7 +143,7 @@ fn decodes_json_from_lines_arrays_and_nested_lists() {
     );
     assert_eq!(
         decode_body(&list, "{}").unwrap_err(),
-        "there is no list at `data.rows`"
+        "there is no array at `data.rows`"
     );
     let whole = json!({"format": "json"});
     assert_eq!(
@@ -191,10 +191,10 @@ fn invalid_utf8_is_not_passed_on_as_json() {
         .map(|byte| if *byte == b'?' { 0xff } else { *byte })
         .collect();
     let whole = decode_body(&json!({"format": "json"}), body.clone()).unwrap_err();
-    assert!(whole.contains("not UTF-8"), "{whole}");
+    assert!(whole.contains("not valid UTF-8"), "{whole}");
     let line = decode_body(&json!({"format": "json_lines"}), body).unwrap();
     assert!(
-        line[0].starts_with("line 1: a text in it is not UTF-8"),
+        line[0].starts_with("line 1: a string is not valid UTF-8"),
         "{line:?}"
     );
 }

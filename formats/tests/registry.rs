@@ -94,7 +94,7 @@ async fn encoded_message_carries_schema_id_and_round_trips() {
     assert_eq!(decode(&*reader, &data).await.unwrap(), expected);
 
     let reason = decode(&*reader, &[0, 0, 1, 0, 0, 4]).await.unwrap_err();
-    assert_eq!(reason, "the registry has no schema 65536");
+    assert_eq!(reason, "schema 65536 was not found in the registry");
 }
 
 /// W9: a registry outage causes no dead letters. Messages with cached schemas are decoded, and the

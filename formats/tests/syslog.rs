@@ -65,5 +65,5 @@ fn reports_values_that_syslog_cannot_represent() {
         assert!(reason.starts_with(pointer), "{reason}");
     }
     let parts = decode_body(&settings, "no syslog").unwrap();
-    assert!(parts[0].starts_with("is no syslog"), "{parts:?}");
+    assert!(parts[0].starts_with("invalid syslog message"), "{parts:?}");
 }

@@ -68,7 +68,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn what_a_program_does_not_touch_leaves_as_it_came(document in object(value())) {
+    fn untouched_fields_are_preserved_exactly(document in object(value())) {
         let end = if document == "{}" { "" } else { "," };
         let expected = format!("{}{end}\"~\":1}}", document.strip_suffix('}').unwrap());
         for program in &*ADDING {
@@ -80,7 +80,7 @@ proptest! {
     }
 
     #[test]
-    fn a_value_that_is_copied_is_the_same_or_refused(value in value()) {
+    fn copied_value_is_identical_or_rejected(value in value()) {
         let mut message = Message::new("m", format!("{{\"a\":{value}}}"));
         if COPYING.change(&mut message).is_ok() {
             let copied = message.payload.value().unwrap();

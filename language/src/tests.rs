@@ -100,7 +100,7 @@ fn w3_failed_program_leaves_message_unchanged() {
     let error = program.change(&mut message).unwrap_err().to_string();
     assert_eq!(message, before);
     assert!(
-        error.starts_with("line 2, character 8: `parse_json`: "),
+        error.starts_with("line 2, column 8: `parse_json`: "),
         "{error}"
     );
 }
@@ -111,7 +111,7 @@ fn w3_unserializable_result_leaves_payload_unchanged() {
     let mut message = Message::new("m", text);
     let program = program(".price = 2\n.made = decode_base64!(.raw)");
     let error = program.change(&mut message).unwrap_err().to_string();
-    assert!(error.contains("`.made` holds bytes"), "{error}");
+    assert!(error.contains("`.made` is not valid UTF-8"), "{error}");
     assert_eq!(message.payload.bytes(), text);
 }
 
@@ -119,10 +119,10 @@ fn w3_unserializable_result_leaves_payload_unchanged() {
 fn w4_rejects_huge_array_index() {
     let payload = r#"{"n":99999999999,"arr":[1]}"#;
     let error = transform(".arr = set!(.arr, [.n], 1)", payload).unwrap_err();
-    assert!(error.contains("99999999999 is too much"), "{error}");
+    assert!(error.contains("99999999999 exceeds the limit"), "{error}");
     let diagnostics = compile_errors(".arr[99999999999] = 1", ProgramPurpose::Change);
     assert!(
-        diagnostics.starts_with("line 1, character 1: an element beyond"),
+        diagnostics.starts_with("line 1, column 1: cannot assign to an array index above"),
         "{diagnostics}"
     );
 }
@@ -138,7 +138,7 @@ fn stops_programs_that_would_exhaust_memory() {
         (doubling_program(".b = .list", ".b = [.b, .b]", "x = 1"), "MiB"),
         (doubling_program("x = string!(.t)", "x = replace(x, \"t\", x)", ".x = x"), "MiB"),
         (doubling_program("x = string!(.t)", "x = \"{{ x }}{{ x }}\"", ".x = x"), "MiB"),
-        ("x = []\nfor_each(range!(0, 100000)) -> |_, _| { x = [x] }\n.x = x".to_owned(), "nests deeper"),
+        ("x = []\nfor_each(range!(0, 100000)) -> |_, _| { x = [x] }\n.x = x".to_owned(), "nested more than"),
         ("for_each(range!(0, 100000)) -> |_, _| { for_each(range!(0, 100000)) -> |_, n| { .x = n } }".to_owned(), "MiB"),
     ] {
         let error = transform(&text, payload).unwrap_err();
@@ -258,39 +258,39 @@ fn diagnostics_point_to_line_and_character() {
         (
             ".a = 1\n.b = nofunc(.a)",
             ProgramPurpose::Change,
-            "line 2, character 6: ",
+            "line 2, column 6: ",
         ),
         (
             ".a = parse_json(.b)",
             ProgramPurpose::Change,
-            "line 1, character 6: ",
+            "line 1, column 6: ",
         ),
-        (".ä = .b +", ProgramPurpose::Change, "line 1, character "),
+        (".ä = .b +", ProgramPurpose::Change, "line 1, column "),
         (
             ".a",
             ProgramPurpose::Condition,
-            "line 1, character 1: a condition gives true or false",
+            "line 1, column 1: a condition must return a boolean",
         ),
-        (".a = 1", ProgramPurpose::Condition, "line 1, character "),
+        (".a = 1", ProgramPurpose::Condition, "line 1, column "),
         (
             "%tabel == \"x\"",
             ProgramPurpose::Condition,
-            "line 1, character 1: there is no `%tabel`",
+            "line 1, column 1: unknown field `%tabel`",
         ),
         (
             "%id = \"x\"",
             ProgramPurpose::Change,
-            "line 1, character 1: ",
+            "line 1, column 1: ",
         ),
         (
             "get_env_var!(\"HOME\")",
             ProgramPurpose::Value,
-            "line 1, character 1: ",
+            "line 1, column 1: ",
         ),
         (
             "",
             ProgramPurpose::Value,
-            "line 1, character 1: there is no program",
+            "line 1, column 1: the program is empty",
         ),
     ] {
         let diagnostics = compile_errors(text, purpose);
@@ -327,7 +327,7 @@ fn non_json_payload_can_be_parsed() {
     let error = transform(".x = 1", "a=1 b=2").unwrap_err();
     assert!(error.contains("not JSON"), "{error}");
     let error = transform(".x = 1", "[1]").unwrap_err();
-    assert!(error.contains("a list and not a JSON object"), "{error}");
+    assert!(error.contains("an array, not a JSON object"), "{error}");
 }
 
 #[test]
@@ -385,7 +385,7 @@ fn abort_drops_message_or_rejects_it_with_reason() {
         r#"{"a":2}"#
     );
     let error = transform("abort \"no customer\"", "{}").unwrap_err();
-    assert_eq!(error, "line 1, character 1: no customer");
+    assert_eq!(error, "line 1, column 1: no customer");
 }
 
 #[test]

@@ -9,13 +9,13 @@
 //! Limits: [`SchemaDefinition::TEXT_BYTES_MAX`], [`SchemaDefinition::REFERENCES_MAX`].
 //!
 //! ```
-//! use hermod_schemas::{Definition, Schema, SchemaKind};
+//! use hermod_schemas::{Schema, SchemaDefinition, SchemaKind};
 //!
 //! let text = r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "double"}]}"#;
-//! let schema = Schema::compile(&Definition::new(SchemaKind::Avro, text))?;
-//! let misfit = schema.misfit(&serde_json::json!({"total": "much"})).unwrap();
-//! assert_eq!(misfit.to_string(), "`/total` is text and not a number");
-//! # Ok::<(), hermod_schemas::Flaw>(())
+//! let schema = Schema::compile(&SchemaDefinition::new(SchemaKind::Avro, text))?;
+//! let violation = schema.misfit(&serde_json::json!({"total": "much"})).unwrap();
+//! assert_eq!(violation.to_string(), "`/total` must be a number, but is a string");
+//! # Ok::<(), hermod_schemas::InvalidSchemaError>(())
 //! ```
 
 mod avro;

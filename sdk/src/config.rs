@@ -604,7 +604,7 @@ mod tests {
         let message = |value: Value| auth(value).unwrap_err().to_string();
         assert_eq!(
             message(json!({"type": "basic", "name": "n", "token": "swordfish"})),
-            "/auth/token: unknown key `token`; known are `type`, `name`, `wait_ms`"
+            "/auth/token: unknown key `token` (expected one of `type`, `name`, `wait_ms`)"
         );
         assert_eq!(
             message(json!({"type": "bearer"})),
@@ -635,7 +635,7 @@ mod tests {
         assert!(empty.headers.is_empty());
         for (text, part) in [
             ("A:swordfish, swordfish2", "part 2 "),
-            ("A:swordfish,A:b", "`A` stands twice"),
+            ("A:swordfish,A:b", "`A` appears more than once"),
         ] {
             let problems = run(&json!({"url": "x", "headers": text})).unwrap_err();
             let problem = problems.iter().next().unwrap();

@@ -245,7 +245,7 @@ mod tests {
         }
 
         #[test]
-        fn moving_the_point_changes_nothing(a in any::<i32>(), shift in 0u32..6) {
+        fn shifting_the_decimal_point_preserves_the_value(a in any::<i32>(), shift in 0u32..6) {
             let shifted = format!("{a}{}e-{shift}", "0".repeat(shift as usize));
             prop_assert_eq!(compare(&shifted, &a.to_string()), Ordering::Equal);
         }

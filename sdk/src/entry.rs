@@ -208,7 +208,8 @@ pub trait SinkFactory: Send + Sync {
 
     /// See [`SinkConnector::discover`].
     fn discover(&self) -> ConnectorFuture<'_, Vec<Dataset>> {
-        Box::pin(async { Err(unsupported("embedded", "list its datasets")) })
+        let message = "sink `embedded` cannot list its datasets";
+        Box::pin(async move { Err(ConnectorError::new(crate::ErrorKind::Invalid, message)) })
     }
 
     /// Creates a lookup against the sink's target; see [`SourceConnector::lookup`].

@@ -286,10 +286,10 @@ mod tests {
     #[test]
     fn rejects_foreign_documents_with_reason() {
         for (text, expected) in [
-            ("{}", "it is no dead letter"),
+            ("{}", "not a dead-letter document"),
             (
                 r#"{"hermod_dead_letter":2,"state":"open","workflow":"w","node":"n","number":1}"#,
-                "it has format 2",
+                "the document has format 2",
             ),
         ] {
             let error = DeadLetterDocument::parse(text.as_bytes())
@@ -303,7 +303,7 @@ mod tests {
         let read = DeadLetterDocument::parse(open.as_bytes()).unwrap();
         assert_eq!(
             read.entry().unwrap_err().to_string(),
-            "its `record` is missing or damaged"
+            "the `record` field is missing or corrupt"
         );
     }
 }

@@ -287,7 +287,7 @@ fn compound_durations_list_larger_unit_first() {
     compound["sinks"][0]["retry"] = json!({"interval_max": "30s1m"});
     let text = problems(&compound).to_string();
     assert!(
-        text.contains("/sinks/0/retry/interval_max: is not a duration"),
+        text.contains("/sinks/0/retry/interval_max: must be a duration"),
         "{text}"
     );
 }
@@ -371,7 +371,7 @@ fn legacy_keys_warn_or_fail_and_are_never_dropped_silently() {
         let problems = problems(&rejected);
         let first = problems.iter().next().unwrap();
         assert_eq!(first.pointer, format!("/workflow/{key}"));
-        assert!(first.message.contains("not built yet"), "{first}");
+        assert!(first.message.contains("not supported yet"), "{first}");
     }
 }
 
@@ -435,17 +435,17 @@ fn i1_rejects_durable_ring_and_guarantees_that_sink_cannot_meet() {
     assert!(
         problems(&ring)
             .to_string()
-            .contains("cannot offer `acknowledge: durable`")
+            .contains("does not support `acknowledge: durable`")
     );
     let mut strict = bundle("fake");
     strict["workflow"]["require"] = json!({"confirms": "durable", "repeats": "transactional"});
     let text = problems(&strict).to_string();
     assert!(
-        text.contains("confirms `accepted`, less than the required `durable`"),
+        text.contains("provides `confirms: accepted`, which is weaker than the required `durable`"),
         "{text}"
     );
     assert!(
-        text.contains("`at_least_once` on repeats, less than"),
+        text.contains("`repeats: at_least_once`, which is weaker than"),
         "{text}"
     );
 }
@@ -456,14 +456,14 @@ fn reports_dangling_references() {
     bundle["workflow"]["nodes"][0]["ref_id"] = json!("gone");
     let text = problems(&bundle).to_string();
     assert!(
-        text.contains("/workflow/nodes/0/ref_id: there is no source `gone`"),
+        text.contains("/workflow/nodes/0/ref_id: source `gone` does not exist"),
         "{text}"
     );
     bundle["workflow"]["nodes"][0]["ref_id"] = json!("src");
     bundle["workflow"]["nodes"][1]["ref_id"] = json!("gone");
     let text = problems(&bundle).to_string();
     assert!(
-        text.contains("/workflow/nodes/1/ref_id: there is no sink `gone`"),
+        text.contains("/workflow/nodes/1/ref_id: sink `gone` does not exist"),
         "{text}"
     );
     for not_a_bundle in [

@@ -138,7 +138,7 @@ fn buffered_row_references_its_schema_by_id() {
     });
     assert_eq!(read.unwrap().message, envelope.message);
     let unknown = decode(&bytes, &|_| None).unwrap_err();
-    assert!(unknown.to_string().contains("shape of a row"), "{unknown}");
+    assert!(unknown.to_string().contains("row schema"), "{unknown}");
 }
 
 #[test]
@@ -229,7 +229,7 @@ proptest! {
     }
 
     #[test]
-    fn any_message_comes_back(id in ".*", payload in proptest::collection::vec(any::<u8>(), 0..300), key in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..20))) {
+    fn any_message_round_trips(id in ".*", payload in proptest::collection::vec(any::<u8>(), 0..300), key in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..20))) {
         let mut message = Message::new(id, payload);
         message.key = key.map(Bytes::from);
         let envelope = MessageEnvelope { message, replay: None };

@@ -524,17 +524,17 @@ fn masking_covers_every_occurrence_of_field() {
         (
             "items.mail",
             Message::new("m", r#"{"items":[{"mail":"ann"}]}"#),
-            "`items` is a list, so `items.mail` cannot be set; write `items.*.mail` for all of its elements",
+            "cannot set `items.mail` because `items` is an array; use `items.*.mail` to set it in every element",
         ),
         (
             "mail",
             changed(r#"{"mail":"bob"}"#, "mail=ann"),
-            "image before the change is not JSON (line 1, column 1)",
+            "before image is not JSON (line 1, column 1)",
         ),
         (
             "mail",
             changed(r#"{"mail":"bob"}"#, r#"{"mail":"ann","mail":1}"#),
-            "image before the change's key `/mail` stands twice in its object or cannot be kept, so no field can be changed",
+            "key `/mail` in the before image is duplicated or cannot be preserved, so its fields cannot be modified",
         ),
     ] {
         assert_eq!(masked(path, message), expected, "{path}");
@@ -547,16 +547,16 @@ fn i3_unmappable_message_fails_instead_of_passing_through() {
     for (payload, reason) in [
         (
             "[1]",
-            "payload is a list and not a JSON object, so no field can be set",
+            "payload is an array, not a JSON object, so no field can be set",
         ),
         (
             "5",
-            "payload is a single value and not a JSON object, so no field can be set",
+            "payload is a scalar, not a JSON object, so no field can be set",
         ),
         ("", "payload is not JSON (line 1, column 0)"),
         (
             r#"{"x":[{"k":1,"k":2}]}"#,
-            "payload's key `/x/0/k` stands twice in its object or cannot be kept, so no field can be changed",
+            "key `/x/0/k` in the payload is duplicated or cannot be preserved, so its fields cannot be modified",
         ),
     ] {
         let out = evaluate(&graph, Message::new("m", payload), 1);
@@ -627,7 +627,7 @@ fn i9_maximum_size_graph_compiles_and_evaluates() {
     );
     nodes.push(node("more", "mapping", set));
     let problems = compile(&nodes, &edges, &["o"]).err().unwrap().to_string();
-    assert_eq!(problems, "/nodes: 1001 nodes; a workflow has at most 1000");
+    assert_eq!(problems, "/nodes: the workflow has 1001 steps, but the maximum is 1000");
 }
 
 /// Builds a chain of diamonds. Each fork is either a condition or a fan-out to both sides.
@@ -660,7 +660,7 @@ fn i9_fan_out_is_bounded_and_exclusive_branches_do_not_count() {
     assert_eq!(out.by_sink[0].len(), 1024);
     for (count, copies) in [(11, 2048), (70, u64::MAX)] {
         let problems = diamond_chain(count, false).err().unwrap().to_string();
-        let expected = format!("/edges: one message could become {copies} at the sinks");
+        let expected = format!("/edges: the paths in this graph could deliver {copies} copies of one message to the sinks");
         assert!(problems.starts_with(&expected), "{problems}");
     }
     let out = evaluate(

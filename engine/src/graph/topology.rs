@@ -52,7 +52,7 @@ pub(super) struct StepTopology {
 /// Rejects a graph that is too large to analyze.
 pub(super) fn check_size(document: &GraphDocument, report: &mut ValidationReport) {
     for (pointer, what, count, max) in [
-        ("/nodes", "nodes", document.nodes.len(), STEPS_MAX),
+        ("/nodes", "steps", document.nodes.len(), STEPS_MAX),
         ("/edges", "edges", document.edges.len(), EDGES_MAX),
     ] {
         if count > max {

@@ -122,6 +122,6 @@ fn assert_unfinished(node: &Value) -> String {
         .err()
         .expect("is refused")
         .to_string();
-    assert!(error.contains("is not finished"), "{error}");
+    assert!(error.contains("is unfinished"), "{error}");
     messages[0].clone()
 }

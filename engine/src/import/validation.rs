@@ -19,11 +19,12 @@ pub(super) fn validate_document(
         return;
     };
     // Missing connectors have already been reported, and they also make sinks unreachable.
-    let missing = ["there is no source `", "there is no sink `"];
+    let missing = ["source `", "sink `"];
     let is_missing = |problem: &ConfigProblem| {
         let mut starts = missing.iter();
         problem.pointer.starts_with("/workflow/nodes/")
             && starts.any(|start| problem.message.starts_with(start))
+            && problem.message.ends_with("` does not exist")
     };
     let has_missing = problems.iter().any(is_missing);
     for problem in &problems {

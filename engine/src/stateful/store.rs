@@ -432,7 +432,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(24))]
         #[test]
-        fn whatever_is_left_of_the_stream_gives_back_what_was_remembered(
+        fn trimmed_stream_restores_the_state(
             steps in proptest::collection::vec(proptest::collection::vec((0_u16..400, 0_usize..3000), 1..30), 1..60)
         ) {
             let mut store = OperatorStateStore::new(0);
@@ -470,7 +470,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(200))]
         #[test]
-        fn changes_are_taken_back_whole(
+        fn rollback_reverts_all_changes(
             changes in proptest::collection::vec((0_u8..12, 0_usize..90), 0..60), at in 0_usize..60, step_at in 0_usize..60
         ) {
             let mut store = OperatorStateStore::new(0);

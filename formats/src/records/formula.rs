@@ -129,7 +129,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_was_marked_is_what_it_was(text in "[-'=+@ \"\t\r\n1ae.,%＝]{0,8}") {
+        fn formula_escaping_round_trips(text in "[-'=+@ \"\t\r\n1ae.,%＝]{0,8}") {
             let guarded = guard(&text);
             prop_assert_eq!(strip(&guarded), &*text);
         }

@@ -287,7 +287,7 @@ mod tests {
         let compressed = gzip(b"{\"a\":1}\n{\"a\":2}\n{\"a\":345}");
         let error =
             records(&compressed[..compressed.len() - 9], RecordFormat::Ndjson, 9).unwrap_err();
-        assert!(error.brief().contains("damaged"), "{}", error.brief());
+        assert!(error.brief().contains("corrupt"), "{}", error.brief());
     }
 
     #[test]
@@ -303,7 +303,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn lines_are_those_of_the_whole(text in "([a-z\"\\{\\}]{0,9}\r?\n){0,30}[a-z]{0,3}", piece in 1_usize..50) {
+        fn chunked_input_yields_the_same_lines(text in "([a-z\"\\{\\}]{0,9}\r?\n){0,30}[a-z]{0,3}", piece in 1_usize..50) {
             let whole = BufferedRecordReader::open(text.as_bytes(), RecordOptions::nothing(RecordFormat::Raw), None);
             let whole: Vec<String> = whole
                 .map(|whole| whole.map(|found| String::from_utf8(found.made.payload).unwrap()).collect())

@@ -140,7 +140,7 @@ fn decimals_preserve_precision() {
     let violation = schema(&decimal_schema(None))
         .misfit(&parse_json("0.001"))
         .unwrap();
-    assert!(violation.reason.contains("40 digits"), "{violation}");
+    assert!(violation.reason.contains("precision 40"), "{violation}");
 }
 
 #[test]
@@ -154,35 +154,35 @@ fn violation_reports_path_and_expectation_without_value() {
     ]}));
     assert_eq!(order.misfit(&json!({"id": 1})), None);
     for (document, expected) in [
-        (json!([]), "the message is a list and not an object"),
-        (json!({}), "the message lacks `id`"),
+        (json!([]), "the message must be an object, but is an array"),
+        (json!({}), "the message is missing the required field `id`"),
         (
             json!({"id": "secret"}),
-            "`/id` is text and not a whole number",
+            "`/id` must be an integer, but is a string",
         ),
         (
             json!({"id": 3_000_000_000_i64}),
-            "`/id` is no whole number of 32 bits",
+            "`/id` is not a 32-bit integer",
         ),
         (
             json!({"id": 1, "x": 1}),
-            "the message has `x`, which the schema does not name",
+            "the message has the field `x`, which is not in the schema",
         ),
         (
             json!({"id": 1, "state": "secret"}),
-            "`/state` is none of `NEW`, `PAID`",
+            "`/state` is not one of `NEW`, `PAID`",
         ),
         (
             json!({"id": 1, "at": "2026-12-20T10:00:00.0001Z"}),
-            "`/at` is no instant such as `2026-12-20T10:00:00Z`, in whole milliseconds",
+            "`/at` is not a valid timestamp such as `2026-12-20T10:00:00Z`, with at most the precision of milliseconds",
         ),
         (
             json!({"id": 1, "lines": [1, "secret"]}),
-            "`/lines/1` is text and not a number",
+            "`/lines/1` must be a number, but is a string",
         ),
         (
             json!({"id": 1, "note": 1}),
-            "`/note` is a number and not one of `null`, `string`",
+            "`/note` must be one of `null`, `string`, but is a number",
         ),
     ] {
         let violation = order
@@ -351,7 +351,7 @@ fn old_data_resolves_with_aliases_defaults_and_new_scale() {
         schema(&json!({"type": "record", "name": "R", "fields": [{"name": "x", "type": "int"}]}));
     assert_eq!(
         strict.decode_written(&old, &data).unwrap_err().reason,
-        "lacks `x`"
+        "is missing the required field `x`"
     );
 }
 

@@ -37,14 +37,14 @@ fn violation_reports_path_and_expectation_without_value() {
         None
     );
     for (document, expected) in [
-        (json!([]), "the message is a list and not `object`"),
-        (json!({}), "the message lacks `id`"),
-        (json!({"id": "secret"}), "`/id` is text and not `integer`"),
+        (json!([]), "the message must be `object`, but is an array"),
+        (json!({}), "the message is missing the required field `id`"),
+        (json!({"id": "secret"}), "`/id` must be `integer`, but is a string"),
         (json!({"id": 0}), "`/id` is less than 1"),
-        (json!({"id": 1, "mail": "secret"}), "`/mail` is no `email`"),
+        (json!({"id": 1, "mail": "secret"}), "`/mail` is not a valid `email`"),
         (
             json!({"id": 1, "kind": "secret"}),
-            "`/kind` is none of [\"a\",\"b\"]",
+            "`/kind` is not one of [\"a\",\"b\"]",
         ),
         (
             json!({"id": 1, "a/b": "secret"}),
@@ -82,7 +82,7 @@ fn references_resolve_from_definition_and_are_never_fetched() {
     let schema = Schema::compile(&with_references).unwrap();
     assert_eq!(
         violation_message(&schema, &json!({"home": {}})).as_deref(),
-        Some("`/home` lacks `city`")
+        Some("`/home` is missing the required field `city`")
     );
     for name in [
         "address.json",
@@ -90,7 +90,7 @@ fn references_resolve_from_definition_and_are_never_fetched() {
         "file:///etc/passwd",
     ] {
         let error = Schema::compile(&definition(&json!({"$ref": name}))).unwrap_err();
-        assert!(error.message.contains("nothing is fetched"), "{error}");
+        assert!(error.message.contains("remote schemas are not fetched"), "{error}");
     }
 }
 
@@ -117,7 +117,7 @@ fn supports_recursive_schemas() {
     let document = json!({"next": {"next": {"id": "x"}}});
     assert_eq!(
         violation_message(&tree, &document).as_deref(),
-        Some("`/next/next/id` is text and not `integer`")
+        Some("`/next/next/id` must be `integer`, but is a string")
     );
     // A schema that only refers to itself accepts everything, and validation terminates.
     assert_eq!(

@@ -54,43 +54,43 @@ fn accepts_protobuf_json_mapping() {
 fn violation_reports_path_and_expectation_without_value() {
     let order = schema(ORDER);
     for (document, expected) in [
-        (json!("secret"), "the message is text and not an object"),
+        (json!("secret"), "the message must be an object, but is a string"),
         (
             json!({"id": 1}),
-            "the message has `id`, which the schema does not name",
+            "the message has the field `id`, which is not in the schema",
         ),
         (
             json!({"orderId": 1.5}),
-            "`/orderId` is no whole number of 64 bits",
+            "`/orderId` is not a valid signed 64-bit integer",
         ),
         (
             json!({"total": "much"}),
-            "`/total` is text and not a number",
+            "`/total` must be a number, but is a string",
         ),
         (
             parse_json(r#"{"total": 0.12345678901234567890}"#),
-            "`/total` has more digits than a `double` keeps",
+            "`/total` cannot be represented as a `double` without losing precision",
         ),
-        (json!({"tags": "a"}), "`/tags` is text and not a list"),
+        (json!({"tags": "a"}), "`/tags` must be an array, but is a string"),
         (
             json!({"tags": ["a", 1]}),
-            "`/tags/1` is a number and not text",
+            "`/tags/1` must be a string, but is a number",
         ),
         (
             json!({"lines": {"1": {"count": -1}}}),
-            "`/lines/1/count` is no whole number of 32 bits without a sign",
+            "`/lines/1/count` is not a valid unsigned 32-bit integer",
         ),
         (
             json!({"mail": "a", "phone": "b"}),
-            "the message has both `mail` and `phone`, of which one is allowed",
+            "the message sets both `mail` and `phone`, which belong to the same `oneof`",
         ),
         (
             json!({"at": "yesterday"}),
-            "`/at` is no `google.protobuf.Timestamp`",
+            "`/at` is not a valid `google.protobuf.Timestamp`",
         ),
         (
             json!({"state": "secret"}),
-            "`/state` is none of `NEW`, `PAID`",
+            "`/state` is not one of `NEW`, `PAID`",
         ),
     ] {
         let violation = order
@@ -117,8 +117,8 @@ fn imports_resolve_from_definition() {
         (with_imports.with_message("Nobody"), "`Order`, `Other`"),
         (proto("message A {\n  strin a = 1;\n}"), "line 3"),
         (proto("message A {\n\n  string a = ;\n}"), "line 4"),
-        (proto(""), "no message"),
-        (proto(&"// much\n".repeat(1 << 18)), "may have 512"),
+        (proto(""), "does not define any message"),
+        (proto(&"// much\n".repeat(1 << 18)), "the limit of 512"),
     ] {
         let error = Schema::compile(&definition).unwrap_err();
         assert!(error.message.contains(part), "{part}: {error}");

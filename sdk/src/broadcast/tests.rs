@@ -109,7 +109,7 @@ fn i3_orphaned_backlog_is_published_only_on_owner_node() {
     let hub = BroadcastRegistry::default();
     let offer = || BroadcastOptions::new("orders");
     let error = rejection_reason(hub.offer(offer(), &draining_context("a")));
-    assert!(error.contains("workflow `a` runs"), "{error}");
+    assert!(error.contains("runs workflow `a`"), "{error}");
     let owner = hub.offer(offer(), &context("a", "a/1")).unwrap();
     let drain = hub.offer(offer(), &draining_context("a")).unwrap();
     publish(&drain, "old", 7).unwrap();

@@ -16,7 +16,7 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/buffer",
             json!({}),
             "/workflow/buffer",
-            "`type` is missing; it is `file`, `ring`, `nats` or `kafka`",
+            "`type` is missing; use `file`, `ring`, `nats` or `kafka`",
         ),
         (
             "/workflow/buffer",
@@ -28,13 +28,13 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/buffer",
             json!({"type": "ring", "bytes": "5 GB"}),
             "/workflow/buffer/bytes",
-            "is not a whole number",
+            "must be an integer",
         ),
         (
             "/workflow/acknowledge",
             json!("replicated"),
             "/workflow/acknowledge",
-            "`replicated` is for buffers of type `nats` or `kafka`; here it is `durable`",
+            "`replicated` requires a buffer of type `nats` or `kafka`; use `durable`",
         ),
         (
             "/workflow/acknowledge",
@@ -46,44 +46,44 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/retry_interval",
             json!("soon"),
             "/workflow/retry_interval",
-            "is not a duration like `250ms`",
+            "must be a duration such as `250ms`",
         ),
         (
             "/workflow/max_retries",
             json!(-1),
             "/workflow/max_retries",
-            "is not a whole number",
+            "must be an integer",
         ),
         (
             "/workflow/active",
             json!("perhaps"),
             "/workflow/active",
-            "is neither true nor false",
+            "must be `true` or `false`",
         ),
         (
             "/workflow/require",
             json!({"confirm": "durable"}),
             "/workflow/require/confirm",
-            "unknown key `confirm`; `confirms` may be meant",
+            "unknown key `confirm`; did you mean `confirms`?",
         ),
         (
             "/workflow/id",
             json!("x".repeat(101)),
             "/workflow/id",
-            "is not allowed; use up to 100 letters",
+            "is invalid; use up to 100 letters",
         ),
-        ("/workflow/id", json!(5), "/workflow/id", "is not text"),
+        ("/workflow/id", json!(5), "/workflow/id", "must be a string"),
         (
             "/workflow/nodes",
             json!({}),
             "/workflow/nodes",
-            "is not a list",
+            "must be an array",
         ),
         (
             "/workflow/nodes",
             json!(vec![json!({}); 10_001]),
             "/workflow/nodes",
-            "10001 entries; at most 10000 are read",
+            "has 10001 entries, but the maximum is 10000",
         ),
         (
             "/workflow/nodes/1/type",
@@ -95,49 +95,49 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/workflow/nodes/1/id",
             json!("a\nb"),
             "/workflow/nodes/1/id",
-            "is not an id",
+            "is not a valid ID",
         ),
         (
             "/workflow/nodes/1/config",
             json!([]),
             "/workflow/nodes/1/config",
-            "is not an object",
+            "must be an object",
         ),
         (
             "/workflow/edges/0/label",
             json!("x"),
             "/workflow/edges/0/config/label",
-            "a `source` has no branches",
+            "a `source` step has no branches",
         ),
         (
             "/workflow/edges",
             json!([]),
             "/workflow/nodes/1",
-            "nothing leads to sink node `n2`",
+            "sink step `n2` is unreachable",
         ),
         (
             "/workflow/edges",
             json!([]),
             "/workflow/nodes/0",
-            "no sink can be reached from here, so nothing is delivered",
+            "no sink can be reached from this step, so nothing is delivered",
         ),
         (
             "/sources/0/type",
             json!("fike"),
             "/sources/0/type",
-            "there is no source of type `fike`; `fake` may be meant",
+            "unknown source type `fike` (did you mean `fake`?)",
         ),
         (
             "/sources/0/config",
             json!("x"),
             "/sources/0/config",
-            "is not an object",
+            "must be an object",
         ),
         (
             "/sources/0/state",
             json!({"id": 5}),
             "/sources/0/state",
-            "taking over a position of the Go Hermod is not built yet",
+            "importing a Go Hermod position is not supported yet",
         ),
         (
             "/sinks/0/cron",
@@ -155,19 +155,19 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/sinks/0/batch",
             json!({"messages": 0}),
             "/sinks/0/batch/messages",
-            "is not between 1 and 100000",
+            "must be between 1 and 100000",
         ),
         (
             "/sinks/0/batch",
             json!({"wait": "1h"}),
             "/sinks/0/batch/wait",
-            "is not between 0ms and 600000ms",
+            "must be between 0ms and 600000ms",
         ),
         (
             "/sinks/0/retry",
             json!({"interval": "2d"}),
             "/sinks/0/retry/interval",
-            "is not between 0ms and 86400000ms",
+            "must be between 0ms and 86400000ms",
         ),
         (
             "/sinks/0/on_outage",
@@ -179,13 +179,13 @@ fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
             "/sinks/0/config/batch_size",
             json!(5),
             "/sinks/0/config/batch_size",
-            "belongs beside `config`: `batch: {messages: …}`",
+            "belongs next to `config`: `batch: {messages: …}`",
         ),
         (
             "/sinks/0/config/shard_count",
             json!(4),
             "/sinks/0/config/shard_count",
-            "belongs beside `config`: `lanes: …`",
+            "belongs next to `config`: `lanes: …`",
         ),
     ] {
         let mut bundle = bundle("fake");
@@ -230,7 +230,7 @@ fn rejects_too_many_sinks() {
     }
     assert_eq!(
         problems(&bundle).to_string(),
-        "/sinks: 65 sinks; a workflow has at most 64"
+        "/sinks: the workflow has 65 sinks, but the maximum is 64"
     );
 }
 
@@ -243,7 +243,7 @@ fn i9_rejects_oversized_document() {
     assert!(
         problems(&bundle)
             .to_string()
-            .contains("/workflow/nodes: 20000 entries; at most 10000 are read")
+            .contains("/workflow/nodes: has 20000 entries, but the maximum is 10000")
     );
 }
 
@@ -327,7 +327,7 @@ fn distinguishes_unbuilt_kind_from_unknown_kind() {
     let mut bundle = bundle("absent");
     bundle["sinks"][0]["type"] = json!("absent");
     let errors = check(&bundle, &catalog).err().unwrap().to_string();
-    let expected = "`absent` is known, but not built into this binary";
+    let expected = "`absent` is a known type, but it is not built into this binary";
     assert_eq!(
         errors,
         format!("/sources/0/type: {expected}\n/sinks/0/type: {expected}")
@@ -335,7 +335,7 @@ fn distinguishes_unbuilt_kind_from_unknown_kind() {
 
     bundle["sources"][0]["type"] = json!("absend");
     let errors = check(&bundle, &catalog).err().unwrap().to_string();
-    let expected = "there is no source of type `absend`; `absent` may be meant; there are `fake`";
+    let expected = "unknown source type `absend` (did you mean `absent`?); available types are `fake`";
     assert!(
         errors.starts_with(&format!("/sources/0/type: {expected}\n")),
         "{errors}"

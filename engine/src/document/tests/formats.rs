@@ -47,8 +47,8 @@ fn reports_all_format_errors_with_pointers() {
     bundle["sources"][0]["decode"] = json!("csv");
     bundle["sinks"][0]["encode"] = json!({"columns": ["a"]});
     let errors = problems(&bundle).to_string();
-    let expected = "/sources/0/decode: is not an object; it is `{format: …}`\n\
-                    /sinks/0/encode: `format` is missing; there are `avro`, `cloudevents`, `csv`, `debezium`, `json`, `json_lines`, `messagepack`, `protobuf`, `registry`, `syslog`, `text`";
+    let expected = "/sources/0/decode: must be an object of the form `{format: …}`\n\
+                    /sinks/0/encode: `format` is missing; expected one of `avro`, `cloudevents`, `csv`, `debezium`, `json`, `json_lines`, `messagepack`, `protobuf`, `registry`, `syslog`, `text`";
     assert_eq!(errors, expected);
 }
 

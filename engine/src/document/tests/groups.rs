@@ -77,24 +77,24 @@ fn plan_contains_group_instead_of_its_members() {
 fn members_must_exist_and_be_used_only_by_their_group() {
     let mut missing = group_bundle();
     missing["sinks"][1]["config"]["sinks"][1] = json!("c");
-    assert!(error_text(&missing).contains("/sinks/1/config/sinks/1: there is no sink `c`"));
+    assert!(error_text(&missing).contains("/sinks/1/config/sinks/1: sink `c` does not exist"));
 
     let mut nested = group_bundle();
     nested["sinks"][2] = json!({"id": "b", "type": "pair", "config": {"sinks": ["a"]}});
-    assert!(error_text(&nested).contains("sink `b` writes through others itself"));
+    assert!(error_text(&nested).contains("sink `b` is itself a group"));
 
     let mut both = group_bundle();
     let nodes = both["workflow"]["nodes"].as_array_mut().unwrap();
     nodes.push(json!({"id": "n3", "type": "sink", "ref_id": "b"}));
     let edges = both["workflow"]["edges"].as_array_mut().unwrap();
     edges.push(json!({"id": "e2", "source_id": "n1", "target_id": "n3"}));
-    assert!(error_text(&both).contains("sink `b` gets messages of its own"));
+    assert!(error_text(&both).contains("sink `b` already receives messages directly"));
 
     let mut encoded = group_bundle();
     encoded["sinks"][0]["encode"] = json!({"format": "json_lines"});
     let text = error_text(&encoded);
     assert!(
-        text.contains("`encode` of sink `a` would have no effect"),
+        text.contains("`encode` has no effect on group member `a`"),
         "{text}"
     );
 }

@@ -44,10 +44,10 @@ fn rejects_lanes_that_would_break_guarantee() {
     };
     let mut bundle = sharded("shard_key", "key");
     bundle["sinks"][0]["lanes"] = json!(33);
-    assert_rejected(&bundle, "/sinks/0/lanes", "is not between 1 and 32");
+    assert_rejected(&bundle, "/sinks/0/lanes", "must be between 1 and 32");
     bundle["sinks"][0]["lanes"] = json!(2);
     bundle["sinks"][0]["type"] = json!("postgres");
-    assert_rejected(&bundle, "/sinks/0/lanes", "counts one sequence");
+    assert_rejected(&bundle, "/sinks/0/lanes", "tracks a single sequence");
     bundle["sinks"][0]["type"] = json!("fake");
     assert_rejected(&bundle, "/sinks/0/lanes", "one writer at a time");
     bundle["sinks"][0].as_object_mut().unwrap().remove("lanes");
@@ -57,11 +57,11 @@ fn rejects_lanes_that_would_break_guarantee() {
     bundle["sinks"][0]["encode"] = json!({"format": "csv", "columns": ["a"]});
     assert_rejected(&bundle, "/workflow/shard_key", "another format");
     let mut bundle = sharded("shard_key", "@nothing");
-    assert_rejected(&bundle, "/workflow/shard_key", "`@nothing` is no key");
+    assert_rejected(&bundle, "/workflow/shard_key", "`@nothing` is not a valid key");
     bundle["workflow"]
         .as_object_mut()
         .unwrap()
         .remove("shard_key");
     bundle["workflow"]["lanes"] = json!(2);
-    assert_rejected(&bundle, "/workflow/lanes", "need a `shard_key`");
+    assert_rejected(&bundle, "/workflow/lanes", "require a `shard_key`");
 }

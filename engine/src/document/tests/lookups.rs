@@ -38,7 +38,7 @@ fn lookup_source_is_in_plan_and_receives_no_messages() {
     let bundle = lookup_bundle(&json!({}));
     let checked = check(&bundle, &CATALOG).unwrap_or_else(|problems| panic!("{problems}"));
     let warnings: Vec<_> = checked.warnings.iter().map(|one| &*one.message).collect();
-    let unused_warning = "source `pushed` stands in no node and is not used";
+    let unused_warning = "source `pushed` is not used by any step";
     assert!(warnings.contains(&unused_warning), "{warnings:?}");
     assert!(!warnings.iter().any(|one| one.contains("customers")));
     let mut plan = checked.plan;
@@ -51,11 +51,11 @@ fn lookup_source_is_in_plan_and_receives_no_messages() {
 #[test]
 fn rejects_invalid_lookup_with_pointer() {
     for (config, pointer, message) in [
-        (json!({"source": "no"}), "source", "there is no source `no`"),
+        (json!({"source": "no"}), "source", "source `no` does not exist"),
         (
             json!({"source": "pushed"}),
             "source",
-            "source `pushed` is pushed to, and cannot be asked",
+            "source `pushed` is a push source and does not support lookups",
         ),
         (json!({"path": "/x"}), "path", "has no effect here"),
     ] {
@@ -86,7 +86,7 @@ fn workflow_tests_use_stubbed_answers_instead_of_querying() {
         .map(|one| one.failures.join("; "))
         .collect();
     assert_eq!(failures[..2], ["", ""]);
-    let reason = "nobody is asked here for `9`; a test says under `answers` what is found";
+    let reason = "no lookup result for `9`: sources are not queried here; provide the result under `answers` in the test";
     assert!(failures[2].contains(reason), "{}", failures[2]);
 
     let message = Message::new("m", r#"{"id":7}"#);

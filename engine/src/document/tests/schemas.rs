@@ -82,7 +82,7 @@ fn reports_schema_errors_with_pointers() {
         (
             json!({"schema": "registry:ordr"}),
             "/workflow/schema",
-            "`order` may be meant",
+            "did you mean `order`?",
         ),
         (
             json!({"schema": "registry:order@2"}),
@@ -92,7 +92,7 @@ fn reports_schema_errors_with_pointers() {
         (
             json!({"schema": "registry:order@x"}),
             "/workflow/schema",
-            "`x` is no version",
+            "`x` is not a version number",
         ),
         (
             json!({"schema": "registry:order", "schema_type": "json"}),

@@ -40,15 +40,15 @@ fn reports_differences_from_expected_output() {
     assert_eq!(found[0], "doubles: ");
     assert_eq!(
         found[1],
-        format!("wrong: `out` gets {actual} and not `{{\"total\":3}}`")
+        format!("wrong: `out` received {actual} instead of `{{\"total\":3}}`")
     );
     assert_eq!(
         found[2],
-        format!("none: `out` gets 1 messages and not 0, the first {actual}")
+        format!("none: `out` received 1 messages instead of 0, starting with {actual}")
     );
     assert_eq!(found[3], "fails: ");
     assert!(
-        found[4].starts_with("unseen: it becomes a dead letter: "),
+        found[4].starts_with("unseen: unexpected dead letter: "),
         "{}",
         found[4]
     );
@@ -64,11 +64,11 @@ fn reports_invalid_tests_with_pointers() {
     ]));
     let error = error.unwrap_err();
     for expected in [
-        "/workflow/tests/0/expect/nowhere: there is no sink `nowhere`",
-        "/workflow/tests/1/message/paylod: unknown key `paylod`; `payload` may be meant",
+        "/workflow/tests/0/expect/nowhere: unknown sink `nowhere`",
+        "/workflow/tests/1/message/paylod: unknown key `paylod`; did you mean `payload`?",
         "/workflow/tests/2: `message` is missing",
         "/workflow/tests/3: `name` is missing",
-        "/workflow/tests/3: nothing is expected",
+        "/workflow/tests/3: the test has no expectations",
     ] {
         assert!(error.contains(expected), "{expected} in\n{error}");
     }

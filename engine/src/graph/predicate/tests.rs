@@ -137,7 +137,7 @@ fn numeric_strings_compare_in_localized_formats() {
     assert_eq!(evaluate("1,234", &at_least(json!("1")), None), Ok(true));
     let ambiguous = evaluate("1,234", &at_least(json!("100")), None).unwrap_err();
     assert!(
-        ambiguous.starts_with("the number in `total` can be read in two ways"),
+        ambiguous.starts_with("the number in `total` is ambiguous"),
         "{ambiguous}"
     );
     assert!(!ambiguous.contains("1,234"));
@@ -257,7 +257,7 @@ fn delete_is_matched_against_before_image() {
     let error = predicate.matches(&mut deleted).unwrap_err();
     assert_eq!(
         error.reason,
-        "image before the change is not JSON (line 1, column 1)"
+        "before image is not JSON (line 1, column 1)"
     );
 }
 
@@ -298,47 +298,47 @@ fn reports_each_config_error_with_its_pointer() {
         (json!({}), "/: `field` is missing\n/: `operator` is missing"),
         (
             json!({"field": "a", "operator": "="}),
-            "/value: `value` is missing; operator `=` needs one",
+            "/value: `value` is missing; operator `=` requires one",
         ),
         (
             json!({"field": "a", "operator": "not_contain", "value": 1}),
-            "/operator: there is no operator `not_contain`; `not_contains` may be meant; there are `=`, ",
+            "/operator: unknown operator `not_contain` (did you mean `not_contains`?); valid operators are `=`, ",
         ),
         (
             json!({"field": "a", "operator": "like", "value": 1}),
-            "/operator: there is no operator `like`; there are `=`, ",
+            "/operator: unknown operator `like`; valid operators are `=`, ",
         ),
         (
             json!({"field": "a", "operator": "=", "value": [1]}),
-            "/value: must be text, a number, true, false or null",
+            "/value: must be a string, number, boolean or null",
         ),
         (
             json!({"field": "a", "operator": ">", "value": true}),
-            "/value: `>` compares numbers or text",
+            "/value: `>` requires a number or a string",
         ),
         (
             json!({"field": "a", "operator": "regex", "value": "a("}),
-            "/value: is not a regular expression: unclosed group",
+            "/value: is not a valid regular expression: unclosed group",
         ),
         (
             json!({"field": "a", "operator": "regex", "value": long}),
-            "/value: is not a regular expression: Compiled regex exceeds size limit",
+            "/value: is not a valid regular expression: Compiled regex exceeds size limit",
         ),
         (
             json!({"field": "@tabel", "operator": "exists"}),
-            "/field: there is no field `@tabel` of a message; there are `@id`, ",
+            "/field: unknown message field `@tabel`; valid fields are `@id`, ",
         ),
         (
             json!({"field": "@metadata.", "operator": "exists"}),
-            "/field: there is no field `@metadata.`",
+            "/field: unknown message field `@metadata.`",
         ),
         (
             json!({"field": "@operation", "operator": "=", "value": "insert"}),
-            "/value: no operation is `insert`; there are `event`, `create`, ",
+            "/value: unknown operation `insert`; valid operations are `event`, `create`, ",
         ),
         (
             json!({"field": 1, "operator": "exists"}),
-            "/field: is not text",
+            "/field: must be a string",
         ),
         (
             json!({"field": "a", "operator": ">", "value": 1, "decimal": "komma"}),
@@ -346,27 +346,27 @@ fn reports_each_config_error_with_its_pointer() {
         ),
         (
             json!({"conditions": []}),
-            "/conditions: at least one condition is needed",
+            "/conditions: at least one condition is required",
         ),
         (
             json!({"conditions": "nonsense"}),
-            "/conditions: is not a list of conditions",
+            "/conditions: must be an array of conditions",
         ),
         (
             json!({"conditions": {"a": 1}}),
-            "/conditions: is not a list of conditions",
+            "/conditions: must be an array of conditions",
         ),
         (
             json!({"conditions": [1]}),
-            "/conditions/0: is not an object",
+            "/conditions/0: must be an object",
         ),
         (
             json!({"conditions": [{"field": "a", "operator": "exists", "valeu": 1}]}),
-            "/conditions/0/valeu: unknown key `valeu`; `value` may be meant",
+            "/conditions/0/valeu: unknown key `valeu`; did you mean `value`?",
         ),
         (
             json!({"conditions": [{"field": "a", "operator": "exists"}], "value": 1}),
-            "/value: stands beside `conditions`",
+            "/value: cannot be combined with `conditions`",
         ),
     ] {
         let problems = parse_predicate(&config)
@@ -381,7 +381,7 @@ fn reports_each_config_error_with_its_pointer() {
 
 proptest! {
     #[test]
-    fn integers_compare_as_integers_whatever_their_form(a: i128, b: i128) {
+    fn integers_compare_numerically_in_any_representation(a: i128, b: i128) {
         let (number, text) = (format!(r#"{{"a":{a}}}"#), format!(r#"{{"a":"{a}"}}"#));
         for (payload, as_text) in [(number, false), (text, true)] {
             let message = Message::new("m", payload);
@@ -394,7 +394,7 @@ proptest! {
     }
 
     #[test]
-    fn negations_hold_exactly_when_their_opposites_do_not(payload in "\\{\"a\":(null|true|-?[1-9][0-9]{0,30}(\\.[0-9]{1,30})?|\"[a-z0-9]{0,3}\"|\\[1\\]|\\{\\})\\}|\\{\\}", value in "[a-z0-9]{0,2}|null|true") {
+    fn negated_operators_are_exact_complements(payload in "\\{\"a\":(null|true|-?[1-9][0-9]{0,30}(\\.[0-9]{1,30})?|\"[a-z0-9]{0,3}\"|\\[1\\]|\\{\\})\\}|\\{\\}", value in "[a-z0-9]{0,2}|null|true") {
         let message = Message::new("m", payload);
         for (one, other) in [("=", "!="), ("contains", "not_contains"), ("regex", "not_regex"), ("exists", "not_exists")] {
             let value = json!(value);

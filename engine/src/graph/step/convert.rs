@@ -349,7 +349,7 @@ mod tests {
         for (on_failure, expected) in [
             (
                 "fail",
-                Err("`a` is a text that cannot be read as integer".to_owned()),
+                Err("`a` is a string that cannot be converted to integer".to_owned()),
             ),
             ("null", Ok(Value::Null)),
             ("keep", Ok(json!("12.5"))),

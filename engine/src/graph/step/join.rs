@@ -479,6 +479,6 @@ mod tests {
     fn rejects_message_from_unknown_input() {
         let table = OperatorFixture::new("join", &config("inner"), &[]);
         let error = table.start(NOON).process(row("users", 1, 0)).unwrap_err();
-        assert!(error.reason.contains("node `users`"), "{}", error.reason);
+        assert!(error.reason.contains("step `users`"), "{}", error.reason);
     }
 }

@@ -100,7 +100,7 @@ fn writes_whole_result_or_selected_fields() {
 fn miss_follows_on_miss_setting() {
     let message = Message::new("m", r#"{"customer":{"id":7}}"#);
     let nothing = |_: &Value| LookupResult::Nothing;
-    let miss_error = "`customers` has nothing under the key in `customer.id`";
+    let miss_error = "`customers` has no match for the key in `customer.id`";
     for (config, has_miss_edge, expected) in [
         (json!({}), false, r#"o {"customer":{"id":7,"found":null}}"#),
         (
@@ -141,14 +141,14 @@ fn missing_key_skips_lookup_and_invalid_key_fails() {
         );
     }
     let message = Message::new("m", r#"{"customer":{"id":[7]}}"#);
-    let expected = "`customer.id` is a list or an object, and no key to look up by";
+    let expected = "`customer.id` is an array or object, which cannot be used as a lookup key";
     assert_eq!(
         evaluate_with_lookups(&graph, &message, never_called),
         [expected]
     );
     let message = Message::new("m", r#"{"customer":{"id":"x"}}"#);
     let rejected = |_: &Value| LookupResult::Refused("it is no number".to_owned());
-    let expected = "`customers` cannot be asked for this: it is no number";
+    let expected = "cannot look up this key in `customers`: it is no number";
     assert_eq!(
         evaluate_with_lookups(&graph, &message, rejected),
         [expected]

@@ -170,7 +170,7 @@ fn foreach_on_delete_emits_delete_per_element_or_fails_with_reason() {
     assert_eq!(images.collect::<Vec<_>>(), [expected("a"), expected("b")]);
     delete.before = Some(r#"{"id":1}"#.into());
     let traced = evaluate(&graph, delete, 1);
-    assert!(traced.by_sink[0].is_empty() && traced.failures[0].reason.contains("does not tell"));
+    assert!(traced.by_sink[0].is_empty() && traced.failures[0].reason.contains("does not provide the previous value"));
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn failed_message_takes_error_branch() {
             counts.errors[1],
         )
     };
-    let reason = Some("n `id` is a text that cannot be read as integer".to_owned());
+    let reason = Some("n `id` is a string that cannot be converted to integer".to_owned());
     let with_error_edge = [edge("in", "n"), edge("n", "a"), labeled("n", "b", "error")];
     assert_eq!(
         check(None, &with_error_edge),
@@ -254,5 +254,5 @@ fn i9_chained_steps_bound_message_expansion() {
     let out = evaluate(&graph, Message::new("m", payload), 1);
     assert!(out.by_sink[0].len() < 300, "{}", out.by_sink[0].len());
     assert_eq!(out.failures.len(), 1);
-    assert!(out.failures[0].reason.contains("multiply the message"));
+    assert!(out.failures[0].reason.contains("expand the message"));
 }

@@ -11,37 +11,37 @@ fn reports_each_graph_error_with_its_pointer() {
         (
             vec![sink("o")],
             vec![],
-            "/nodes: there is no node of type `source`",
+            "/nodes: the workflow has no step of type `source`",
         ),
         (
             vec![source(), sink("o"), sink("o")],
             direct_edge(),
-            "/nodes/2/id: node `o` stands twice",
+            "/nodes/2/id: step `o` is defined more than once",
         ),
         (
             vec![source(), sink("o")],
             vec![edge("in", "gone")],
-            "/edges/0/target_id: there is no node `gone`",
+            "/edges/0/target_id: step `gone` does not exist",
         ),
         (
             vec![source(), sink("o")],
             vec![edge("gone", "o")],
-            "/edges/0/source_id: there is no node `gone`",
+            "/edges/0/source_id: step `gone` does not exist",
         ),
         (
             vec![source(), sink("o"), set("m")],
             vec![edge("in", "o"), edge("m", "in")],
-            "/edges/1/target_id: nothing leads into a source",
+            "/edges/1/target_id: a source cannot have incoming edges",
         ),
         (
             vec![source(), sink("o"), set("m")],
             vec![edge("in", "o"), edge("o", "m")],
-            "/edges/1/source_id: node `o` is a sink and leads nowhere",
+            "/edges/1/source_id: step `o` is a sink and cannot have outgoing edges",
         ),
         (
             vec![source(), sink("o")],
             vec![edge("in", "o"), edge("in", "o")],
-            "/edges/1: an edge from `in` to `o` stands twice; each message would be written twice",
+            "/edges/1: duplicate edge from `in` to `o`; each message would be written twice",
         ),
         (
             vec![source(), sink("o")],
@@ -49,12 +49,12 @@ fn reports_each_graph_error_with_its_pointer() {
                 json!({"id": "e", "source_id": "in", "target_id": "o"}),
                 json!({"id": "e", "source_id": "in", "target_id": "o"}),
             ],
-            "/edges/1/id: edge `e` stands twice",
+            "/edges/1/id: edge `e` is defined more than once",
         ),
         (
             vec![source(), sink("o")],
             vec![labeled("in", "o", "true")],
-            "/edges/0/config/label: a `source` has no branches, so no `true`; leave the label out, or branch with a `condition`",
+            "/edges/0/config/label: a `source` step has no branches, so `true` is invalid; remove the label, or branch with a `condition` step",
         ),
         (
             vec![
@@ -66,7 +66,7 @@ fn reports_each_graph_error_with_its_pointer() {
                 edge("in", "f"),
                 json!({"source_id": "f", "target_id": "o", "source_handle": "false"}),
             ],
-            "/edges/1/config/label: a `filter` has no branches, so no `false`",
+            "/edges/1/config/label: a `filter` step has no branches, so `false` is invalid",
         ),
         (
             vec![
@@ -79,7 +79,7 @@ fn reports_each_graph_error_with_its_pointer() {
                 sink("o"),
             ],
             vec![edge("in", "c"), labeled("c", "o", "yes")],
-            "/edges/1/config/label: node `c` has the branches `true`, `false`, not `yes`",
+            "/edges/1/config/label: step `c` has the branches `true`, `false`, not `yes`",
         ),
         (
             vec![
@@ -92,7 +92,7 @@ fn reports_each_graph_error_with_its_pointer() {
                 sink("o"),
             ],
             vec![edge("in", "c"), edge("c", "o")],
-            "/edges/1/config/label: the label is missing; node `c` has the branches `true`, `false`",
+            "/edges/1/config/label: the label is missing; step `c` has the branches `true`, `false`",
         ),
         (
             vec![source(), set("a"), set("b"), set("c"), sink("o")],
@@ -103,12 +103,12 @@ fn reports_each_graph_error_with_its_pointer() {
                 edge("c", "a"),
                 edge("b", "o"),
             ],
-            "/nodes/2: nodes form a cycle: `b` → `c` → `a` → `b`",
+            "/nodes/2: steps form a cycle: `b` → `c` → `a` → `b`",
         ),
         (
             vec![source(), set("a"), sink("o")],
             vec![edge("in", "a"), edge("a", "a"), edge("a", "o")],
-            "/nodes/1: nodes form a cycle: `a` → `a`",
+            "/nodes/1: steps form a cycle: `a` → `a`",
         ),
     ];
     for (nodes, edges, expected) in cases {
@@ -125,7 +125,7 @@ fn reports_each_graph_error_with_its_pointer() {
     let many: Vec<String> = (0..65).map(|index| format!("s{index}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     let problems = compile(&[source()], &[], &many).err().unwrap().to_string();
-    assert_eq!(problems, "/nodes: 65 sinks; a workflow has at most 64");
+    assert_eq!(problems, "/nodes: the workflow has 65 sinks, but the maximum is 64");
 }
 
 #[test]
@@ -135,12 +135,12 @@ fn reports_each_step_error_with_its_pointer() {
         (
             "stateful",
             json!({}),
-            "/nodes/1/type: node type `stateful` is not built yet; there are `source`, `sink`, `aggregate`, `approve`",
+            "/nodes/1/type: step type `stateful` is not supported yet; available types are `source`, `sink`, `aggregate`, `approve`",
         ),
         (
             "filtre",
             json!({}),
-            "/nodes/1/type: there is no node type `filtre`; `filter` may be meant; there are ",
+            "/nodes/1/type: unknown step type `filtre` (did you mean `filter`?); available types are ",
         ),
         (
             "transformation",
@@ -150,57 +150,57 @@ fn reports_each_step_error_with_its_pointer() {
         (
             "transformation",
             json!({"transType": "wasm", "field": "email"}),
-            "/nodes/1/config/transType: transformation `wasm` is not built yet; there are `aggregate`, `approval`, `data_conversion`",
+            "/nodes/1/config/transType: transformation `wasm` is not supported yet; available transformations are `aggregate`, `approval`, `data_conversion`",
         ),
         (
             "mapping",
             json!({}),
-            "/nodes/1/config/fields: at least one field is needed: `fields: {PATH: VALUE}`",
+            "/nodes/1/config/fields: at least one field is required: `fields: {PATH: VALUE}`",
         ),
         (
             "mapping",
             json!({"fields": [1]}),
-            "/nodes/1/config/fields: is not an object of paths and values",
+            "/nodes/1/config/fields: must be an object that maps paths to values",
         ),
         (
             "mapping",
             json!({"fields": {"a..b": 1}}),
-            "/nodes/1/config/fields/a..b: `a..b` is not a path",
+            "/nodes/1/config/fields/a..b: `a..b` is not a valid path",
         ),
         (
             "mapping",
             json!({"column.": 1}),
-            "/nodes/1/config/column.: `` is not a path",
+            "/nodes/1/config/column.: `` is not a valid path",
         ),
         (
             "mapping",
             json!({"column.a": "upper(source.b)"}),
-            "/nodes/1/config/column.a: function `upper` belongs into a program, `vrl`",
+            "/nodes/1/config/column.a: function `upper` requires a `vrl` program",
         ),
         (
             "mapping",
             json!({"fields": {"a/b": "now()"}}),
-            "/nodes/1/config/fields/a~1b: function `now` belongs into a program, `vrl`",
+            "/nodes/1/config/fields/a~1b: function `now` requires a `vrl` program",
         ),
         (
             "mapping",
             json!({"fields": {"a": 1, "a.b": 2}}),
-            "/nodes/1/config/fields/a.b: `a.b` is set by `a` too",
+            "/nodes/1/config/fields/a.b: `a.b` is also set by `a`",
         ),
         (
             "mapping",
             json!({"fields": {"a.b.c": 1, "/a.b": 2}}),
-            "/nodes/1/config/fields/a.b.c: `a.b.c` is set by `/a.b` too",
+            "/nodes/1/config/fields/a.b.c: `a.b.c` is also set by `/a.b`",
         ),
         (
             "mapping",
             json!({"fields": {"a": 1}, "column.a": 2}),
-            "/nodes/1/config/column.a: `a` is set by `a` too",
+            "/nodes/1/config/column.a: `a` is also set by `a`",
         ),
         (
             "mapping",
             json!({"feilds": {"a": 1}}),
-            "/nodes/1/config/fields: at least one field is needed: `fields: {PATH: VALUE}`\n/nodes/1/config/feilds: unknown key `feilds`; `fields` may be meant",
+            "/nodes/1/config/fields: at least one field is required: `fields: {PATH: VALUE}`\n/nodes/1/config/feilds: unknown key `feilds`; did you mean `fields`?",
         ),
         (
             "mapping",
@@ -210,42 +210,42 @@ fn reports_each_step_error_with_its_pointer() {
         (
             "condition",
             json!({"field": "a", "operator": "exists", "on_error": "continue"}),
-            "/nodes/1/config/on_error: a node with several ways out cannot let a message go on",
+            "/nodes/1/config/on_error: a step with several branches cannot continue after an error",
         ),
         (
             "mapping",
             json!({"vrl": ".a = 1\n.b = nothing()"}),
-            "/nodes/1/config/vrl: line 2, character 6: ",
+            "/nodes/1/config/vrl: line 2, column 6: ",
         ),
         (
             "filter",
             json!({"vrl": ".a == 1", "field": "a"}),
-            "/nodes/1/config/field: cannot stand beside a program",
+            "/nodes/1/config/field: cannot be combined with `vrl`",
         ),
         (
             "switch",
             json!({"field": "a", "cases": [{"label": "x", "value": 1}, {"label": "x", "value": 2}]}),
-            "/nodes/1/config/cases/1/label: the label `x` is taken",
+            "/nodes/1/config/cases/1/label: the label `x` is reserved or already in use",
         ),
         (
             "mapping",
             json!({"fields": {"a": 1}, "statusField": "s"}),
-            "/nodes/1/config/statusField: marking instead of failing is not built yet",
+            "/nodes/1/config/statusField: marking messages instead of failing them is not supported yet",
         ),
         (
             "filter",
             json!({"field": "a", "operator": "exists", "asField": true}),
-            "/nodes/1/config/asField: marking instead of dropping is not built yet",
+            "/nodes/1/config/asField: marking messages instead of dropping them is not supported yet",
         ),
         (
             "filter",
             json!({"field": "a", "operator": "="}),
-            "/nodes/1/config/value: `value` is missing; operator `=` needs one",
+            "/nodes/1/config/value: `value` is missing; operator `=` requires one",
         ),
         (
             "sink",
             json!({"sequential": true}),
-            "/nodes/1/config/sequential: writing to a sink in the middle of a graph is not built yet",
+            "/nodes/1/config/sequential: writing to a sink in the middle of a graph is not supported yet",
         ),
         (
             "sink",

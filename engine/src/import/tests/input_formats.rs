@@ -42,7 +42,7 @@ fn reports_connectors_missing_from_export() {
     let messages = remark_messages(&run_import(&workflow), ImportRemarkKind::LeftOut);
     assert_eq!(messages.len(), 2, "{messages:?}");
     assert!(
-        messages[0].starts_with("/nodes/0: the file does not hold the source `src`"),
+        messages[0].starts_with("/nodes/0: the file does not contain source `src`"),
         "{messages:?}"
     );
 }

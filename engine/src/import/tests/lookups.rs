@@ -16,7 +16,7 @@ fn import_lookup(kind: &str, config: &Value) -> (Value, Value) {
     assert!(
         left_out
             .iter()
-            .all(|remark| remark.contains("there is no source of type")),
+            .all(|remark| remark.contains("unknown source type")),
         "{left_out:?}"
     );
     let document = &imported.documents[0];
@@ -109,5 +109,5 @@ fn imports_api_lookup_by_url_or_query_parameters() {
     );
     let posted = json!({"url": "https://api.example.com", "targetField": "user", "method": "POST", "password": "hunter2"});
     let remark = assert_unfinished(&step("api_lookup", &posted));
-    assert!(remark.contains("with GET"), "{remark}");
+    assert!(remark.contains("only GET requests"), "{remark}");
 }

@@ -173,7 +173,7 @@ fn sink_step_can_have_outgoing_edges() {
     export["workflow"]["nodes"][1]["config"] = json!({"sequential": true});
     assert!(
         remark_messages(&run_import(&export), ImportRemarkKind::LeftOut)[0]
-            .contains("once it has written")
+            .contains("after a sink has written")
     );
 }
 
@@ -183,7 +183,7 @@ fn rate_limit_moves_to_downstream_sinks() {
     let imported = assert_output(&node("transformation", &config), &json!({}), &json!({}));
     assert_eq!(imported.documents[0]["sinks"][0]["rate_limit"], 50);
     let drops = json!({"transType": "rate_limit", "mps": "50", "strategy": "drop"});
-    assert!(assert_unfinished(&node("transformation", &drops)).contains("not dropped"));
+    assert!(assert_unfinished(&node("transformation", &drops)).contains("cannot drop messages"));
 }
 
 #[test]
@@ -247,7 +247,7 @@ fn approval_continues_on_approved_branch() {
 #[test]
 fn reports_unknown_step_type() {
     let remarks = assert_unfinished(&node("mesh", &json!({"key_path": "id"})));
-    assert!(remarks.contains("no node type"), "{remarks}");
+    assert!(remarks.contains("unknown step type"), "{remarks}");
 }
 
 #[test]
@@ -262,7 +262,7 @@ fn unreachable_branch_is_omitted_and_reported() {
     let remarks = remark_messages(&run_import(&export), ImportRemarkKind::LeftOut);
     assert_eq!(remarks.len(), 1, "{remarks:?}");
     assert!(
-        remarks[0].starts_with("/workflow/edges/2: no message takes an edge with the label `else`"),
+        remarks[0].starts_with("/workflow/edges/2: the edge is omitted because no message takes the label `else`"),
         "{remarks:?}"
     );
 }

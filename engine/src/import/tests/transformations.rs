@@ -59,7 +59,7 @@ fn set_expands_templates_and_keeps_call_like_text_literal() {
             .contains("environment")
     );
     assert!(
-        assert_unfinished(&step("set", &json!({"column.a#b": "1"}))).contains("may mean several")
+        assert_unfinished(&step("set", &json!({"column.a#b": "1"}))).contains("may match more than one field")
     );
 }
 
@@ -73,7 +73,7 @@ fn advanced_keeps_only_named_fields() {
         &json!({"id": 9_007_199_254_740_993_i64, "secret": 1}),
         &json!({"customer": {"id": 9_007_199_254_740_993_i64}}),
     );
-    assert!(assert_unfinished(&step("advanced", &json!({}))).contains("leaves nothing"));
+    assert!(assert_unfinished(&step("advanced", &json!({}))).contains("every message would be empty"));
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn pipeline_becomes_chain_of_steps() {
     assert_eq!(json!(ids), json!(["in", "n", "n-2", "n-3", "out"]));
     assert!(
         assert_unfinished(&step("parallel_pipeline", &json!({"steps": steps})))
-            .contains("its copy alone")
+            .contains("only its own copy")
     );
     let independent = json!({"steps": [{"transType": "set", "column.a": 1}, {"transType": "mask", "field": "b"}]});
     assert_output(
@@ -326,7 +326,7 @@ fn on_error_setting_annotates_passes_or_drops() {
     assert_output(
         &marked,
         &bad,
-        &json!({"a": "x", "s": "error", "s_error": "`a` is a text that cannot be read as integer"}),
+        &json!({"a": "x", "s": "error", "s_error": "`a` is a string that cannot be converted to integer"}),
     );
 }
 
@@ -336,7 +336,7 @@ fn lua_script_is_imported_when_feature_is_enabled() {
     if cfg!(feature = "lua") {
         assert_output(&script, &json!({"a": 1}), &json!({"a": 1, "total": 2}));
     } else {
-        assert!(assert_unfinished(&script).contains("feature `lua`"));
+        assert!(assert_unfinished(&script).contains("`lua` feature"));
     }
 }
 
@@ -357,10 +357,10 @@ fn unsupported_transformations_need_manual_migration() {
             kind,
             &json!({"script": "return 1", "apiKey": "hunter2"}),
         ));
-        assert!(remark.contains("has no equal"), "{remark}");
+        assert!(remark.contains("has no equivalent"), "{remark}");
         assert!(!remark.contains("hunter2"));
     }
     assert!(
-        assert_unfinished(&step("frobnicate", &json!({}))).contains("there is no transformation")
+        assert_unfinished(&step("frobnicate", &json!({}))).contains("unknown transformation")
     );
 }

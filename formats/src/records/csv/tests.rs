@@ -57,7 +57,7 @@ fn quotes_are_literal_unless_they_start_field() {
 
 proptest! {
     #[test]
-    fn what_is_written_is_read_back_whole_or_in_pieces(
+    fn records_round_trip_whole_or_in_chunks(
         rows in prop::collection::vec(prop::collection::vec("[a,;\"\r\n é]{0,6}", 1..5), 1..5),
         delimiter in prop::sample::select(vec![b',', b';', b'\t']),
         cut in 1_usize..7,

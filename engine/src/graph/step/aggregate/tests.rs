@@ -68,7 +68,7 @@ fn windows_aggregate_exactly_per_group_and_close_on_event_time() {
     assert_eq!(results(&out), first);
     let late = step.process(order(8, 30, "SE", "1")).unwrap_err();
     assert!(
-        late.reason.contains("after the window had closed"),
+        late.reason.contains("a window that has already closed"),
         "{}",
         late.reason
     );
