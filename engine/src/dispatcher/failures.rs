@@ -155,7 +155,7 @@ impl FailureRecorder {
         match cause {
             FailureCause::Step => tracing::warn!(
                 %workflow, message_id = %id, %origin, %reason, suppressed,
-                "message became a dead letter"
+                "message sent to the dead-letter queue"
             ),
             FailureCause::Schema => tracing::error!(
                 %workflow, message_id = %id, %origin, %reason, suppressed,

@@ -417,7 +417,7 @@ impl OperatorRunnerInner {
             let node = &self.setup.operator.node;
             tracing::warn!(
                 workflow = %self.setup.workflow, %node, message_id = %record.message.id,
-                reason = %error.reason, "message became a dead letter"
+                reason = %error.reason, "message sent to the dead-letter queue"
             );
             state.dead_letters.push(dead_letter::DeadLetterEntry {
                 replay_of: self.setup.buffer.replay_of(record.seq),
