@@ -301,6 +301,6 @@ mod tests {
         let body = notice.body(Some("https://h/"));
         assert!(body.ends_with("and 5 more\n"), "{body}");
         assert!(body.contains("https://h/settings"));
-        assert_eq!(notice.title(), "Hermod: 5 alerts, 20 are over");
+        assert_eq!(notice.title(), "Hermod: 5 alerts firing, 20 resolved");
     }
 }

@@ -1,4 +1,5 @@
-//! A workflow document from anywhere: validation answers with a plan or with problems, and never panics.
+//! Validates arbitrary workflow documents. Validation must return a plan or errors, and never
+//! panic.
 #![no_main]
 
 use hermod_engine::{Catalog, check};

@@ -1,4 +1,4 @@
-//! The durable form of a message: arbitrary bytes are read or refused, and never end the process.
+//! Decodes arbitrary bytes as a stored message. Decoding must succeed or fail without crashing.
 #![no_main]
 
 use bytes::Bytes;

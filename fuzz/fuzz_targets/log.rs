@@ -1,5 +1,5 @@
-//! A segment file from anywhere: verifying, opening and reading never panic, and no record is served that was not
-//! written (I6).
+//! Verifies, opens and reads an arbitrary segment file. Nothing may panic, and only records that
+//! were written may be returned (I6).
 #![no_main]
 
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use hermod_fuzz::{options, private_dir, read_everything};
 use hermod_wal::{Batch, Log, Record, Seq};
 use libfuzzer_sys::fuzz_target;
 
-/// Most bytes that are changed: too few to also make a checksum fit, which is no damage but forgery.
+/// Maximum number of bytes to change. This is too few to also forge a matching checksum.
 const EDITS_MAX: usize = 3;
 const RECORDS: u64 = 40;
 const STREAMS: [&str; 2] = ["a", "b"];
@@ -39,7 +39,7 @@ fuzz_target!(|data: &[u8]| {
     }
 });
 
-/// Changes a few bytes of a segment, at offsets that the input names, and perhaps cuts it.
+/// Changes a few bytes of a segment at offsets taken from the input, and may truncate it.
 fn edited(segment: &[u8], input: &[u8]) -> Vec<u8> {
     let mut bytes = segment.to_vec();
     for edit in input.chunks_exact(4).take(EDITS_MAX) {
@@ -53,7 +53,7 @@ fn edited(segment: &[u8], input: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// A stream whose name was damaged is served under another one; its records are still its own.
+/// A stream with a corrupt name appears under a different name, but must keep its own records.
 fn assert_written(stream: &str, record: &Record) {
     let known = STREAMS.contains(&stream);
     let of = |name: &&str| record.payload == payload(name, record.seq);
@@ -61,7 +61,7 @@ fn assert_written(stream: &str, record: &Record) {
     assert!(written, "`{stream}` {}: {:?} was not written", record.seq, record.payload);
 }
 
-/// Makes a segment with records of two streams, a register and a trim.
+/// Builds a segment that contains records of two streams, a register and a trim.
 fn template() -> Template {
     let dir = private_dir();
     let log = Log::open(options(dir.path())).unwrap();

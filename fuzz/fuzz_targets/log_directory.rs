@@ -1,5 +1,6 @@
-//! A whole log of several segments, with packed batches, moved records and indexes, of which a few bytes are changed and files are cut or
-//! missing: no reader panics, no record is served that was not written (I6), and all readers find the same.
+//! Corrupts a multi-segment log that has compressed batches, relocated records and indexes by
+//! changing a few bytes and truncating or deleting files. No reader may panic or return a record
+//! that was not written (I6), and all readers must agree.
 #![no_main]
 
 use std::path::PathBuf;
@@ -11,7 +12,7 @@ use hermod_wal::disk::Sim;
 use hermod_wal::{Batch, Compression, Log, Options, Record, Seq};
 use libfuzzer_sys::fuzz_target;
 
-/// Most changes: too few to also make a checksum fit, which is no damage but forgery.
+/// Maximum number of changes. This is too few to also forge a matching checksum.
 const EDITS_MAX: usize = 3;
 
 fuzz_target!(|data: &[u8]| {
@@ -37,7 +38,7 @@ fuzz_target!(|data: &[u8]| {
     }
 });
 
-/// A stream whose name was damaged is served under its number; its records are still its own.
+/// A stream with a corrupt name appears under its number, but must keep its own records.
 fn assert_written(stream: &str, record: &Record) {
     let of = |name: &str| record.payload == payload(name, record.seq.0);
     let written = if stream.starts_with("lost-") {
@@ -56,7 +57,7 @@ fn payload(stream: &str, seq: u64) -> String {
     format!("{stream}-{seq} {}", "abcdefgh".repeat(seq as usize % 50))
 }
 
-/// The files of a log in which everything has happened.
+/// Returns the files of a log that has been through every kind of operation.
 fn template() -> Vec<(PathBuf, Vec<u8>)> {
     let disk = Sim::new(1);
     let log = disk.open_log(options("/log".as_ref())).unwrap();
@@ -86,7 +87,8 @@ fn template() -> Vec<(PathBuf, Vec<u8>)> {
     files.filter(|(_, bytes)| !bytes.is_empty()).collect()
 }
 
-/// Gives the log time to give up the segments out of which it moved records: of two copies, readers may find either if one is lost.
+/// Gives the log time to reclaim segments whose records were relocated. While two copies exist,
+/// readers may find either one if the other is lost.
 fn settle() {
     std::thread::sleep(Duration::from_millis(200));
 }
@@ -102,7 +104,7 @@ fn append(log: &Log, stream: &str, records: u64) {
     log.append(batch).unwrap().wait().unwrap();
 }
 
-/// Trims or rewinds a stream to so many records before its end.
+/// Trims or rewinds a stream to `before` records before its end.
 fn cut(log: &Log, stream: &str, how: fn(&mut Batch, hermod_wal::StreamId, Seq), before: u64) {
     let id = log.stream(stream).unwrap();
     let mut batch = Batch::new();

@@ -1,7 +1,7 @@
-//! A segment whose checks all hold, with any table and any batches, packed ones too: what a program with a fault could have written.
-//! Nothing that is read from a disk makes the log panic.
+//! Reads a segment with valid checksums but an arbitrary table and arbitrary, possibly compressed
+//! batches, as a buggy writer could produce. No data on disk may make the log panic.
 //!
-//! The input is a recipe: random bytes would not get past the first check.
+//! The input is a recipe for the segment, because random bytes would fail the first checksum.
 #![no_main]
 
 use hermod_fuzz::{private_dir, read_everything};
@@ -18,7 +18,7 @@ fuzz_target!(|data: &[u8]| {
     read_everything(dir.path(), |_, _| {});
 });
 
-/// Bytes of the input that are still to be used; zeros behind its end.
+/// The unconsumed input bytes. Yields zeros once they run out.
 struct Recipe<'a>(&'a [u8]);
 
 impl<'a> Recipe<'a> {
@@ -32,7 +32,7 @@ impl<'a> Recipe<'a> {
         self.bytes(1).first().copied().unwrap_or(0)
     }
 
-    /// A small number, or any.
+    /// Returns either a small number or an arbitrary one.
     fn number(&mut self) -> u64 {
         match self.byte() {
             255 => self
@@ -45,7 +45,7 @@ impl<'a> Recipe<'a> {
     }
 }
 
-/// The check of everything but the header.
+/// Computes the salted checksum that is used everywhere except in the segment header.
 fn check(bytes: &[u8]) -> [u8; 4] {
     let mut hasher = crc32fast::Hasher::new_with_initial(SALT);
     hasher.update(bytes);
@@ -93,7 +93,7 @@ fn pad(bytes: &mut Vec<u8>) {
     bytes.resize(bytes.len().next_multiple_of(8), 0);
 }
 
-/// Streams and registers, as many as the input says that there are; perhaps others than there are.
+/// Builds a table of streams and registers. Its declared counts may not match its contents.
 fn table(recipe: &mut Recipe<'_>) -> Vec<u8> {
     let (streams, registers) = (recipe.byte() % 5, recipe.byte() % 3);
     let mut table = [
@@ -124,7 +124,7 @@ fn table(recipe: &mut Recipe<'_>) -> Vec<u8> {
     table
 }
 
-/// A batch with right checks.
+/// Builds a batch with valid checksums.
 fn frame(recipe: &mut Recipe<'_>, packed: bool, number: u64) -> Vec<u8> {
     let (count, durable) = (recipe.byte() % 8, recipe.number());
     let (mut body, mut payloads, mut checks) = (Vec::new(), Vec::new(), Vec::new());
@@ -151,7 +151,7 @@ fn frame(recipe: &mut Recipe<'_>, packed: bool, number: u64) -> Vec<u8> {
     }
     let (mut unpacked_bytes, mut sealed) = (0, check(&checks));
     if packed {
-        // A block of the input's, or one that has the payloads as they are.
+        // Use either a block taken from the input or one that holds the payloads as literals.
         let given = recipe.byte();
         unpacked_bytes = if given > 0 {
             recipe.number() as u32
@@ -182,7 +182,7 @@ fn frame(recipe: &mut Recipe<'_>, packed: bool, number: u64) -> Vec<u8> {
     frame
 }
 
-/// An LZ4 block of one run of literals.
+/// Builds an LZ4 block that consists of a single run of literals.
 fn literals(bytes: &[u8]) -> Vec<u8> {
     let mut block = vec![(bytes.len().min(15) as u8) << 4];
     if let Some(mut more) = bytes.len().checked_sub(15) {

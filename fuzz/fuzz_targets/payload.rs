@@ -1,4 +1,5 @@
-//! JSON payloads: what is parsed and written again keeps its numbers, and a path that cannot be set changes nothing.
+//! Checks that numbers in JSON payloads survive a round trip, and that a failed attempt to set a
+//! path leaves the payload unchanged.
 #![no_main]
 
 use hermod_sdk::{get_path, set_path};

@@ -486,13 +486,13 @@ mod tests {
                 let error = StoreArchive::read(&file[..=line_number])
                     .unwrap_err()
                     .to_string();
-                assert!(error.contains("cut short"), "{error}");
+                assert!(error.contains("truncated"), "{error}");
             }
         }
         let error = StoreArchive::read(&b"id,name\n1,a\n"[..])
             .unwrap_err()
             .to_string();
-        assert!(error.contains("no archive"), "{error}");
+        assert!(error.contains("not a store archive"), "{error}");
         let newer = String::from_utf8(file).unwrap().replacen(
             "\"hermod_store\":1",
             "\"hermod_store\":2",

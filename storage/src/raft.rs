@@ -2,8 +2,8 @@
 //! and snapshots.
 //!
 //! ```text
-//! submit ─ proposer ─ leader here:  one entry of many commands ─ log ─ followers ─ state machine ─ answers
-//!                   └ leader there: a call, one hop, under the same numbers; then until it is applied here
+//! submit ─ proposer ─ local leader:  one batched entry ─ log ─ followers ─ state machine ─ results
+//!                   └ remote leader: forward once with the same request IDs ─ wait for local apply
 //! ```
 //!
 //! - The directory contains `identity` (a random node ID and the cluster ID), `log/` (a dedicated

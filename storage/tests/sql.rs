@@ -101,7 +101,7 @@ async fn distinguishes_unreachable_server_from_missing_database() {
     let closed_port_url = "postgres://a:secret@127.0.0.1:1/hermod";
     let unreachable = SqlStore::open(SqlStoreDialect::Postgres, closed_port_url, true).await;
     let unreachable = unreachable.unwrap_err().to_string();
-    assert!(unreachable.contains("does not answer"), "{unreachable}");
+    assert!(unreachable.contains("is unreachable"), "{unreachable}");
     let database = PostgresTestServer::shared().database();
     let address = database.url().replace(database.name(), "nowhere");
     let wrong_database = SqlStore::open(SqlStoreDialect::Postgres, &address, true).await;

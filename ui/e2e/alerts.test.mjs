@@ -36,7 +36,7 @@ test("a notification channel can be configured and tested, and keeps its secret"
   await page.getByText("Notification settings saved").waitFor();
   await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
-  await form.getByText(/^Email: not set up/).waitFor();
+  await form.getByText(/^Email: not configured/).waitFor();
   assert.equal(told.length, 1);
   assert.equal(await form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
   // The secret survives a save that does not change it.

@@ -100,7 +100,7 @@ test("a CDC stream is validated, mapped, enriched, joined and aggregated, counti
   await add("condition: true", /^Validate/, { schema: '{"required": ["total"]}' });
   await add("validate", /^Set fields/, { vrl: ".order = del(.id)" });
   const country = { source: "customers", "keys/0": "customer", to: "country", value: "country" };
-  await add("mapping", /^Look up/, country);
+  await add("mapping", /^Lookup/, country);
   await listed("by", "id");
   const times = { time: "at", wait: "1s", idle: "0s" };
   await add("lookup", /^Join/, { "on/0": "order", to: "payment", within: "1h", ...times });

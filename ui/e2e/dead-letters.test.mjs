@@ -49,7 +49,7 @@ async function taken(count) {
   return service.taken.at(-1);
 }
 
-const cause = (status) => page.getByRole("link", { name: new RegExp(`answered with ${status}`) });
+const cause = (status) => page.getByRole("link", { name: new RegExp(`returned ${status}`) });
 const navigation = () => page.getByRole("navigation").getByRole("link", { name: "Dead letters" });
 
 test("D13: edits and replays a dead letter in five interactions, changing only the edited bytes", async () => {
@@ -87,7 +87,7 @@ test("a replay that fails again shows the previous attempt and its edits", async
   await page.getByText("failed again", { exact: true }).waitFor();
   await letters.last().click();
   const earlier = page.getByRole("region", { name: "Previous attempts" });
-  await earlier.getByText(/answered with/).waitFor();
+  await earlier.getByText(/returned \d{3}/).waitFor();
   await earlier.getByText('"total": -1,').waitFor();
 });
 

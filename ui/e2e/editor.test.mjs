@@ -88,7 +88,7 @@ test("an unmet delivery guarantee is flagged on its edge, with the reason", asyn
   await page.locator("[data-refused]", { hasText: "at least once" }).waitFor();
   await page.getByRole("button", { name: /^\d+ errors?$/ }).click();
   await page
-    .getByText(/less than the required/)
+    .getByText(/weaker than the required/)
     .first()
     .waitFor();
 });
@@ -205,7 +205,7 @@ test("autocompletes VRL and reports conflicting settings", async () => {
   assert.equal(await program.inputValue(), ".loud = upcase(.item)");
   // The program conflicts with the fields that were set earlier.
   await page
-    .getByText(/cannot stand beside a program/)
+    .getByText(/cannot be combined with vrl/)
     .first()
     .waitFor();
 });

@@ -82,7 +82,10 @@ test("the failover event names the workflow and both nodes, and the lost node is
   const { workflow, from, to, fromMs, untilMs } = book.takeover;
   await rows("workflow_taken_over").getByText(`${workflow} failed over from ${from} to ${to}`).waitFor();
   isAbout(await begun("workflow_taken_over"), untilMs, "the takeover");
-  assert.match(await rows("alert").innerText(), new RegExp(`\\(ongoing\\): node ${from} is not heard of`));
+  assert.match(
+    await rows("alert").innerText(),
+    new RegExp(`\\(ongoing\\): node ${from} has not been heard of`),
+  );
   isAbout(await begun("alert"), fromMs, "the loss");
   await page.getByTestId("quorum").getByText(`${from} is unreachable. 2 of 3 nodes`).waitFor();
   await page.getByText(`Events from ${from} are missing`).waitFor();

@@ -70,7 +70,7 @@ test("an unreachable sink is shown in the list and on its page, and backpressure
   await page.locator('[data-row="full-out"]', { hasText: "1 message waiting, none lost" }).waitFor();
   await open(page, "/sinks/full-out");
   await page
-    .locator('[data-workflow="full"]', { hasText: /Connection refused|cannot be reached/i })
+    .locator('[data-workflow="full"]', { hasText: /Connection refused|cannot connect to/i })
     .waitFor();
   assert.deepEqual(await looks(page), []);
   await page.setViewportSize(WIDE);
@@ -80,7 +80,7 @@ test("an unreachable sink is shown in the list and on its page, and backpressure
   for (const path of ["/", "/sources", "/sources/full-in", "/workflows/full"]) {
     await open(page, path);
     await page
-      .getByText(/senders are refused/)
+      .getByText(/rejecting senders/)
       .first()
       .waitFor();
   }
@@ -141,11 +141,11 @@ test("detects a file's format and links to the keys that override it", async () 
   await open(page, "/sources/-new?type=file");
   await page.getByLabel("local_path").fill(file);
   const found = page.getByTestId("found");
-  await found.getByText("no JSON").waitFor();
+  await found.getByText("not JSON").waitFor();
   await found.getByRole("button", { name: "format" }).click();
   await hasFocus(page, "select");
   await page.getByLabel("format", { exact: true }).selectOption("csv");
-  for (const said of ["windows-1252", "semicolons", "decimal comma", "in line 3"])
+  for (const said of ["windows-1252", "semicolons", "decimal comma", "on line 3"])
     await found.getByText(said).waitFor();
   // The field is collapsed until the link is clicked.
   await found.getByRole("button", { name: "encoding" }).click();

@@ -71,5 +71,5 @@ test("a schema violation becomes a dead letter with the reason", async () => {
   await post(node, "governed", ['{"id": "1"}', '{"id": 2}']);
   await until(page, "governed", (status) => status.dead_letters === 1);
   await open(page, "/dead-letters?workflow=governed");
-  await page.getByText("does not fit schema order, version 1").first().waitFor();
+  await page.getByText("does not match schema order, version 1").first().waitFor();
 });

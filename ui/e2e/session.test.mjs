@@ -71,7 +71,7 @@ test("a failed login does not reveal which credential was wrong", async () => {
   await other.goto("/login");
   await logIn(other, "admin", "something else entirely");
   const said = await other.getByRole("alert").textContent();
-  assert.match(said, /name and password do not fit/);
+  assert.match(said, /incorrect username or password/i);
   await other.context().close();
 });
 

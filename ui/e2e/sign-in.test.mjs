@@ -59,7 +59,7 @@ test("two-factor authentication requires a code in addition to the password", as
   // A code works only once, so use the next one, which clock skew allows.
   await code.fill(codeOf(secret, first));
   await other.getByRole("button", { name: "Log in", exact: true }).click();
-  await other.getByText("was used before").first().waitFor();
+  await other.getByText("has already been used").first().waitFor();
   await code.fill(codeOf(secret, first + 1));
   await other.getByRole("button", { name: "Log in", exact: true }).click();
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
@@ -98,9 +98,9 @@ test("single sign-on maps a group to its role and returns to the requested page"
 
 test("single sign-on rejects users without a mapped group or with a conflicting name", async () => {
   const stranger = await through("Mallory");
-  await stranger.getByText("none of your groups has a role here").waitFor();
+  await stranger.getByText("none of your groups is mapped to a role").waitFor();
   await stranger.context().close();
   const impostor = await through("admin");
-  await impostor.getByText("that is not yours by this provider").waitFor();
+  await impostor.getByText("is not linked to your identity at this provider").waitFor();
   await impostor.context().close();
 });

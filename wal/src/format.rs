@@ -2,20 +2,20 @@
 //!
 //! ```text
 //! 0        header (64 bytes)            4096     copy of the header
-//! 8192     table of streams and registers, as they stood when the segment was opened
-//! then     frames, each 8-aligned; behind the last: zeros or old bytes
+//! 8192     table of streams and registers, as of the start of the segment
+//! then     frames, 8-byte aligned, followed by zeros or stale data
 //! ```
 //! Frames that are written together form a group and are contiguous. Each group starts on a new 4
 //! KiB page, preceded by zero padding, so that a page with acknowledged frames is never rewritten.
 //!
 //! **Header**
 //! ```text
-//! 0   8  magic "HRMDSEG\0"              32  4  capacity: size of the file
-//! 8   2  format version                 36  4  bytes of the table
-//! 10  2  zero                           40  4  check of the table
-//! 12  4  check: crc32 of the 64 bytes   44  4  end of the previous segment: what lies behind is void
-//!        with this field zero           48  8  number of the previous segment, 0 if there is none
-//! 16  8  number of the segment, from 1  56  8  number of the first frame
+//! 0   8  magic "HRMDSEG\0"              32  4  capacity (file size)
+//! 8   2  format version                 36  4  table length
+//! 10  2  zero                           40  4  table checksum
+//! 12  4  crc32 of these 64 bytes,       44  4  end of the previous segment; later bytes are void
+//!        with this field zeroed         48  8  previous segment number (0: none)
+//! 16  8  segment number, from 1         56  8  first frame number
 //! 24  8  salt, new for each use
 //! ```
 //! All other checksums are seeded with the salt, so that stale bytes from an earlier use of the
@@ -24,22 +24,22 @@
 //! **Table**: `u32` stream count, `u32` register count, `u32` ID for the next new stream, `u32`
 //! zero; then
 //! ```text
-//! stream    u32 number, u16 bytes of the name, u16 number of parts, u64 first, u64 next, u64 lowest `next`
-//!           in the previous segment, u64 last segment in which `next` moved back (0: none), u64 bytes of
-//!           its records, name, parts
-//! part      u64 first, u64 next, u64 segment: these records were moved into that segment; with the
-//!           highest bit set, they were lost to damage in it (0: unknown)
-//! register  u16 bytes of the name, u16 zero, u32 bytes of the value, name, value
+//! stream    u32 number, u16 name length, u16 part count, u64 first, u64 next,
+//!           u64 lowest `next` in the previous segment, u64 last segment in which `next`
+//!           was rewound (0: none), u64 total record bytes, name, parts
+//! part      u64 first, u64 next, u64 segment to which these records were moved; if the
+//!           top bit is set, they were lost to damage in that segment (0: unknown)
+//! register  u16 name length, u16 zero, u32 value length, name, value
 //! ```
 //!
 //! **Frame**: one atomic batch.
 //! ```text
-//! 0   4  magic "HFRM"                   24  4  number of operations
-//! 4   4  bytes, a multiple of 8         28  4  bytes of the payloads, if they are packed; else zero
-//! 8   8  number: one more than the      32  4  check of the body: crc32 of the operations' checks
-//!        frame before, over segments    36  4  check of the header: crc32 of bytes 0 to 36
+//! 0   4  magic "HFRM"                   24  4  operation count
+//! 4   4  length, a multiple of 8        28  4  uncompressed payload length (0: not compressed)
+//! 8   8  frame number, consecutive      32  4  body checksum: crc32 of the operation checksums
+//!        across segments                36  4  header checksum: crc32 of bytes 0 to 36
 //! 16  8  durable: every frame with a    40     operations
-//!        smaller number was synced
+//!        lower number was synced
 //!        when this one was written
 //! ```
 //! A compressed frame starts with the uncompressed headers of all its operations, so that records
@@ -49,10 +49,10 @@
 //!
 //! **Operation** (24 bytes, then the payload, then zero padding to a multiple of 8)
 //! ```text
-//! 0   1  kind                           16  4  stream, 0 where there is none
-//! 1   3  zero                           20  4  check: crc32 of the (unseeded)
-//! 4   4  bytes of the payload                  crc32 of the payload, and bytes 0 to 20
-//! 8   8  sequence, 0 where there is none
+//! 0   1  kind                           16  4  stream (0: none)
+//! 1   3  zero                           20  4  checksum: crc32 of the payload's
+//! 4   4  payload length                        unseeded crc32 and of bytes 0 to 20
+//! 8   8  sequence number (0: none)
 //! ```
 //! | kind | | stream | sequence | payload |
 //! |---|---|---|---|---|

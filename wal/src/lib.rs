@@ -17,11 +17,11 @@
 //! and registers takes at most 1/8 of a segment (about 8 MiB, or roughly 100,000 streams).
 //!
 //! ```
-//! use hermod_wal::{Batch, Log, Options, ReadLimit, Seq, Visibility};
+//! use hermod_wal::{Batch, Log, LogOptions, LogReadLimit, ReadVisibility, Seq};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let dir = tempfile::tempdir()?;
-//! let log = Log::open(Options::new(dir.path()))?;
+//! let log = Log::open(LogOptions::new(dir.path()))?;
 //! let orders = log.stream("orders")?;
 //! let mut batch = Batch::new();
 //! batch.append(orders, b"one");
@@ -29,8 +29,8 @@
 //! batch.set("source/position", b"1234");
 //! log.append(batch)?.wait()?;
 //!
-//! let limit = ReadLimit { records: 100, bytes: 1 << 20 };
-//! let records = log.read(orders, Seq::ZERO, limit, Visibility::Durable)?;
+//! let limit = LogReadLimit { records: 100, bytes: 1 << 20 };
+//! let records = log.read(orders, Seq::ZERO, limit, ReadVisibility::Durable)?;
 //! assert_eq!(records[1].payload, "two");
 //! log.close()?;
 //! # Ok(())

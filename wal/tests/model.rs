@@ -298,7 +298,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 60, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_log_behaves_like_a_plain_model_across_reopening(
+    fn log_matches_model_across_reopens(
         steps in prop::collection::vec(step(), 1..120),
         tail in any::<bool>(),
     ) {

@@ -1,10 +1,12 @@
-//! Other people's logs and databases, doing the work of Hermod's log bench.
+//! Runs Hermod's WAL benchmark workloads against third-party logs and databases.
 //!
-//! `hermod-peers` says which peer does which workload. `hermod-peers PEER WORKLOAD DIR EXTENT` prepares a peer in a fresh
-//! directory, says `ready`, and then measures once for each line that it reads: it answers with a line of JSON that
-//! holds the figure, in the unit of the workload. The extent is in seconds; for `w3-64`, `w4` and `open` in MiB.
+//! `hermod-peers` lists the workloads that each peer supports. `hermod-peers PEER WORKLOAD DIR
+//! EXTENT` prepares a peer in a new directory and prints `ready`. For each line of input, it then
+//! takes one measurement and prints it as a line of JSON, in the workload's unit. The extent is in
+//! seconds, or in MiB for `w3-64`, `w4` and `open`.
 //!
-//! Records, group commit and timing are the code that Hermod and the raw device are measured with.
+//! Record generation, group commit and timing share their code with the measurements of Hermod and
+//! the raw device.
 
 #[path = "../../src/drive.rs"]
 mod drive;
@@ -27,7 +29,7 @@ fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     match run(&args) {
-        // Without going through destructors: what a peer would still tidy up is of no use to anybody.
+        // Skip destructors, because the peer's cleanup is not needed.
         Ok(()) => std::process::exit(0),
         Err(error) => {
             eprintln!("error: {}: {error:#}", args.join(" "));
@@ -45,7 +47,7 @@ fn run(args: &[&str]) -> anyhow::Result<()> {
             }
         }
         [peer, workload, dir, extent] => {
-            let extent: f64 = extent.parse().context("the extent is a number")?;
+            let extent: f64 = extent.parse().context("the extent must be a number")?;
             let mut measure = work::prepare(peer, workload, Path::new(dir), extent)?;
             writeln!(out, "ready")?;
             for line in io::stdin().lock().lines() {

@@ -1,18 +1,18 @@
-//! Who takes part, and in what.
+//! The peers and the workloads that each one runs.
 //!
-//! | peer | settings | left out, and why |
+//! | peer | settings | skipped workloads |
 //! |---|---|---|
-//! | `okaywal` | segments of 64 MiB, zero-filled, recycled after 48 MiB | `w2p`: an append blocks; `w3`: each is synced; `w5`, `untrimmed`: it hands records over only when it is opened, and recycles on its own |
-//! | `raft-engine` | no compression; 6 files of 128 MiB, filled ahead and recycled; a raft group for each producer | `w2p`: an append blocks |
-//! | `nano-wal` | a writev takes 200 records; the file grows | `w4`, `w5`, `open`: it has no checksums, no trimming, and does not look at its records when it is opened |
-//! | `mrecordlog` | the release 0.4 | all but `w4` and `open`: its `sync` does not reach the disk |
+//! | `okaywal` | zero-filled 64 MiB segments, recycled after 48 MiB | `w2p`: appends block; `w3`: every append is synced; `w5`, `untrimmed`: records can be read only on open, and recycling is automatic |
+//! | `raft-engine` | no compression; 6 prefilled and recycled 128 MiB files; one Raft group per producer | `w2p`: appends block |
+//! | `nano-wal` | 200 records per writev; growing file | `w4`, `w5`, `open`: no checksums, no trimming, and no scan on open |
+//! | `mrecordlog` | release 0.4 | all except `w4` and `open`: `sync` does not flush to disk |
 //! | `fjall` | no compression, `SyncAll` for each commit | |
-//! | `redb` | `Durability::Immediate` | `w4`: it does not check what it reads |
-//! | `sqlite` | WAL, `synchronous=FULL` | `w4`: it does not check what it reads |
-//! | `glommio` | one zero-filled file, `O_DIRECT` through io_uring, then fdatasync: no log, but a way to write one | all but `group` |
+//! | `redb` | `Durability::Immediate` | `w4`: reads are not verified |
+//! | `sqlite` | WAL, `synchronous=FULL` | `w4`: reads are not verified |
+//! | `glommio` | one zero-filled file, `O_DIRECT` through io_uring, then fdatasync; an I/O method rather than a log | all except `group` |
 //!
-//! `okaywal` and `raft-engine` group the appends of several threads themselves; in front of the others stands the bench's
-//! thread that commits what has gathered, in `w2` and `w2p`.
+//! `okaywal` and `raft-engine` have their own group commit. In `w2` and `w2p`, the other peers run
+//! behind the benchmark's group commit thread.
 
 mod fjall;
 pub(crate) mod glommio;
@@ -27,50 +27,51 @@ use std::{path::Path, sync::Arc};
 
 use anyhow::{Context as _, bail};
 
-/// A log or a database that keeps records in the order of their appending.
+/// A log or database that stores records in append order.
 pub(crate) trait Peer: Send + Sync {
-    /// Appends records. If it is to be durable, it returns when they and all before them are synced; otherwise when the
-    /// system has them. Threads that append at the same time have numbers of their own.
+    /// Appends records. With `durable`, returns once they and all earlier records are synced;
+    /// otherwise, once the OS has them. Concurrent threads use distinct `producer` numbers.
     fn append(&self, producer: usize, records: &[&[u8]], durable: bool) -> anyhow::Result<()>;
 
-    /// Lets go of all records, as a consumer would have.
+    /// Discards all records, as if they had been consumed.
     fn consume(&self) -> anyhow::Result<()> {
         Ok(())
     }
 
-    /// The number of the next record of the first producer.
+    /// Returns the next sequence number of the first producer.
     fn next(&self) -> u64 {
         0
     }
 
-    /// Reads and checks so many records of the first producer from a number on; returns how many there were.
+    /// Reads and verifies up to `most` of the first producer's records, starting at `from`. Returns
+    /// the number read.
     fn read(&self, _from: u64, _most: u64) -> anyhow::Result<u64> {
-        bail!("it cannot read while it is written")
+        bail!("this peer does not support reading while writing")
     }
 
-    /// Lets go of the records of the first producer below a number. That needs not be durable.
+    /// Discards the first producer's records below `to`. This does not have to be durable.
     fn trim(&self, _to: u64) -> anyhow::Result<()> {
-        bail!("it cannot let go of records")
+        bail!("this peer does not support trimming")
     }
 }
 
-/// What a peer is opened for.
+/// How a peer will be used.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// Its files are used again and again.
+    /// Files are recycled.
     Recycled,
-    /// Nobody trims.
+    /// Records are never trimmed.
     Kept,
 }
 
-/// A peer, and what it can do.
+/// A peer and its capabilities.
 #[derive(Clone, Copy)]
 pub(crate) struct Entry {
     name: &'static str,
     pub(crate) open: fn(&Path, Purpose) -> anyhow::Result<Arc<dyn Peer>>,
-    /// Whether it groups the appends of several threads itself.
+    /// Whether the peer has its own group commit.
     pub(crate) groups: bool,
-    /// Whether it reads and checks all records when it is opened, and only then.
+    /// Whether the peer reads and verifies its records only on open.
     pub(crate) scans_when_opened: bool,
     workloads: &'static [&'static str],
 }
@@ -164,19 +165,19 @@ const PEERS: [Entry; 7] = [
     },
 ];
 
-/// Returns each peer with each of its workloads.
+/// Returns every supported pair of peer and workload.
 pub(crate) fn offers() -> impl Iterator<Item = (&'static str, &'static str)> {
     let of_peer = |entry: Entry| entry.workloads.iter().map(move |name| (entry.name, *name));
     let of_glommio = glommio::WORKLOADS.map(|(name, _)| ("glommio", name));
     PEERS.into_iter().flat_map(of_peer).chain(of_glommio)
 }
 
-/// Finds a peer for a workload.
+/// Looks up a peer and checks that it supports the workload.
 pub(crate) fn find(name: &str, workload: &str) -> anyhow::Result<Entry> {
     let known = PEERS.into_iter().find(|entry| entry.name == name);
     known
         .filter(|entry| entry.workloads.contains(&workload))
-        .with_context(|| format!("`{name}` does not do `{workload}`"))
+        .with_context(|| format!("`{name}` does not support `{workload}`"))
 }
 
 #[cfg(test)]
@@ -184,7 +185,7 @@ mod tests {
     use super::*;
     use crate::records::{RECORD_BYTES, records};
 
-    /// What all have in common, by what they offer.
+    /// Checks the behavior that all peers share, as far as each one supports it.
     #[test]
     fn every_peer_keeps_what_it_is_given() {
         let records = records();

@@ -1,4 +1,4 @@
-//! The workloads, on whatever peer.
+//! Workloads that run against any peer.
 
 use std::{
     path::{Path, PathBuf},
@@ -16,25 +16,25 @@ use crate::{
     records::{RECORD_BYTES, records},
 };
 
-/// Records a call where a workload says nothing else.
+/// Records per append call, unless the workload specifies otherwise.
 const CALL: usize = 64;
 
-/// Records that a consumer reads at a time.
+/// Records per consumer read.
 const READ: u64 = 512;
 
-/// Records that bring a peer into its steady state: two files of those that recycle, and more.
+/// Records needed to reach a steady state: at least two files for peers that recycle files.
 const WARM: usize = (128 << 20) / RECORD_BYTES;
 
-/// Windows in seconds below which a run is a check only, and less than that has to do.
+/// Runs with a window below this many seconds are smoke tests and use a shorter warm-up.
 const QUICK: f64 = 0.5;
 
-/// After how many calls a backlog in the making is synced: what is not durable yet can cost memory.
+/// Calls between syncs while building a backlog, because unsynced data can use up memory.
 const SYNCED_CALLS: usize = 256;
 
-/// What measures once.
+/// Takes one measurement.
 pub(crate) type Measure = Box<dyn FnMut() -> anyhow::Result<f64>>;
 
-/// Makes a peer ready for a workload. The extent is in seconds or in MiB.
+/// Prepares a peer for a workload. `extent` is in seconds or MiB, depending on the workload.
 pub(crate) fn prepare(
     name: &str,
     workload: &str,
@@ -64,7 +64,7 @@ pub(crate) fn prepare(
         if purpose == Purpose::Recycled {
             peer.consume()?;
         }
-        // What goes on in the background is not to burden whoever is measured next.
+        // Keep background work from affecting the next measurement.
         thread::sleep(Duration::from_millis(100));
         anyhow::Ok(())
     };
@@ -89,14 +89,14 @@ pub(crate) fn prepare(
             "w3-64" => bulk(&*peer, &records, count),
             "w5-64" => consumed(&*peer, &records, window),
             "untrimmed" => batches(&*peer, &records, window),
-            unknown => bail!("there is no workload `{unknown}`"),
+            unknown => bail!("unknown workload `{unknown}`"),
         }?;
         tidy(&*peer)?;
         Ok(figure)
     }))
 }
 
-/// The bench's group commit in front of a peer that has none.
+/// Adds the benchmark's group commit to a peer that has none.
 struct Batches(Arc<dyn Peer>);
 
 impl Commit for Batches {
@@ -110,7 +110,7 @@ impl Commit for Batches {
     }
 }
 
-/// The records of a call.
+/// Returns the records for one append call.
 fn call(records: &[Vec<u8>], call: usize) -> Vec<&[u8]> {
     let of_call = call * CALL..(call + 1) * CALL;
     of_call
@@ -118,7 +118,7 @@ fn call(records: &[Vec<u8>], call: usize) -> Vec<&[u8]> {
         .collect()
 }
 
-/// `w1`.
+/// Runs `w1`.
 fn awaited(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::Result<f64> {
     let latencies = timed(window, |n| {
         peer.append(0, &[&records[n % records.len()]], true)
@@ -126,7 +126,7 @@ fn awaited(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::Re
     Ok(median_us(latencies))
 }
 
-/// `w2` of a peer that groups.
+/// Runs `w2` for a peer that has its own group commit.
 fn together(
     peer: &dyn Peer,
     records: &[Vec<u8>],
@@ -138,7 +138,7 @@ fn together(
     })
 }
 
-/// `w3`.
+/// Runs `w3`.
 fn bulk(peer: &dyn Peer, records: &[Vec<u8>], count: usize) -> anyhow::Result<f64> {
     let (started, calls) = (Instant::now(), count / CALL);
     for n in 0..calls {
@@ -147,21 +147,21 @@ fn bulk(peer: &dyn Peer, records: &[Vec<u8>], count: usize) -> anyhow::Result<f6
     Ok(megabytes(calls * CALL, started.elapsed()))
 }
 
-/// `untrimmed`, and what `w5` does beside its consumer.
+/// Runs `untrimmed`, which is `w5` without the consumer.
 fn batches(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::Result<f64> {
     let started = Instant::now();
     let awaited = timed(window, |n| peer.append(0, &call(records, n), true))?;
     Ok((awaited.len() * CALL) as f64 / started.elapsed().as_secs_f64())
 }
 
-/// `w5`.
+/// Runs `w5`.
 fn consumed(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::Result<f64> {
     let (started, from) = (Instant::now(), peer.next());
     let (arrived, arrivals) = mpsc::channel();
     let count = thread::scope(|scope| {
         let consumer = scope.spawn(move || {
             let mut at = from;
-            // The channel ends with the producer; by then all has arrived.
+            // The channel closes when the producer finishes, after all records have arrived.
             while arrivals.recv().is_ok() {
                 while let read @ 1.. = peer.read(at, READ)? {
                     at += read;
@@ -180,14 +180,14 @@ fn consumed(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::R
             .map_err(|_| anyhow!("the consumer panicked"))??;
         ensure!(
             count == (appended?.len() * CALL) as u64,
-            "the consumer has read {count} records"
+            "the consumer read an unexpected number of records: {count}"
         );
         Ok(count)
     })?;
     Ok(count as f64 / started.elapsed().as_secs_f64())
 }
 
-/// `w4` and `open`.
+/// Prepares `w4` or `open`.
 fn backlog(entry: Entry, workload: &str, dir: PathBuf, count: usize) -> anyhow::Result<Measure> {
     fill(&*(entry.open)(&dir, Purpose::Kept)?, &records(), count)?;
     let scans = workload == "w4";
@@ -203,7 +203,7 @@ fn backlog(entry: Entry, workload: &str, dir: PathBuf, count: usize) -> anyhow::
             while let read @ 1.. = peer.read(at, 4 * READ)? {
                 at += read;
             }
-            ensure!(at == count as u64, "it has {at} of {count} records");
+            ensure!(at == count as u64, "read {at} of {count} records");
         }
         Ok(megabytes(count, started.elapsed()))
     }))

@@ -17,7 +17,7 @@ fn startup_failure_gives_no_verdict_and_keeps_run_directory() {
         dir: Some(dir.path().join("run")),
     };
     let error = format!("{:#}", run(&options).unwrap_err());
-    assert!(error.contains("`n1` ended by itself"), "{error}");
+    assert!(error.contains("`n1` exited unexpectedly"), "{error}");
     assert!(error.contains("seed 1"), "{error}");
     assert!(dir.path().join("run/n1/hermod.toml").exists());
 }

@@ -92,7 +92,7 @@ fn node_that_never_delivers_gives_no_verdict() {
     // The buffered messages are undelivered, but not lost.
     let error = prove("holds").unwrap_err();
     assert!(
-        format!("{error:#}").contains("does not deliver"),
+        format!("{error:#}").contains("delivery has stalled"),
         "{error:#}"
     );
 }

@@ -13,14 +13,14 @@ fn key(byte: u8) -> StoreKey {
 
 proptest! {
     #[test]
-    fn what_is_sealed_opens_again(plain in prop::collection::vec(any::<u8>(), 0..200), context in ".{0,40}") {
+    fn encryption_round_trips(plain in prop::collection::vec(any::<u8>(), 0..200), context in ".{0,40}") {
         let sealed = key(1).seal(&context, &plain).unwrap();
         prop_assert_eq!(&**key(1).open(&context, &sealed).unwrap(), &plain[..]);
         prop_assert!(sealed.starts_with("v1:"));
     }
 
     #[test]
-    fn i10_a_changed_text_never_opens(at in 0..75_usize, bit in 0..8_u8) {
+    fn i10_tampered_ciphertext_never_decrypts(at in 0..75_usize, bit in 0..8_u8) {
         let sealed = key(1).seal(CONTEXT, b"a secret of 19 byte").unwrap();
         let mut bytes = BASE64.decode(&sealed[3..]).unwrap();
         assert_eq!(bytes.len(), 75);
@@ -142,7 +142,7 @@ fn encrypts_and_decrypts_document_values_in_place() {
     assert!(
         error
             .to_string()
-            .starts_with("value at `/password` was sealed with"),
+            .starts_with("value at `/password` was encrypted with"),
         "{error}"
     );
 }

@@ -604,7 +604,7 @@ async fn maximum_size_transaction_is_accepted_and_held_back_during_store_move() 
     registry.commit(largest("a")).await.unwrap();
     hold(&**registry.store()).await.unwrap();
     let error = registry.commit(largest("b")).await.unwrap_err();
-    assert!(error.to_string().contains("changes wait"), "{error}");
+    assert!(error.to_string().contains("changes are on hold"), "{error}");
     release(&**registry.store()).await.unwrap();
     registry.commit(largest("b")).await.unwrap();
 }

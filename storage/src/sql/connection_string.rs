@@ -300,7 +300,7 @@ mod tests {
             (SqlStoreDialect::MySql, "u:p@pipe(x)/d"),
         ] {
             let error = normalize(dialect, text).unwrap_err().to_string();
-            assert!(error.contains("write `"), "{text}: {error}");
+            assert!(error.contains("expected `"), "{text}: {error}");
         }
     }
 }

@@ -43,7 +43,7 @@ export async function letters(report, browser) {
     await until(page, "checked", (status) => status.dead_letters === COUNT, 600_000);
     const found = { all: [], one: [], cause: [] };
     for (let run = 0; run < runs; run += 1) {
-      found.all.push(await timed(page, () => page.goto("/dead-letters"), "does not fit"));
+      found.all.push(await timed(page, () => page.goto("/dead-letters"), "does not match"));
       found.one.push(
         await timed(
           page,

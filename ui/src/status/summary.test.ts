@@ -67,8 +67,8 @@ describe("workflow status summary", () => {
   });
 
   test("a full disk means waiting, not failed (I8)", () => {
-    expect(said({ reason: "the source waits: the log is full", sinks: [sink("a", 7)] })).toBe(
-      "Waiting: the source waits: the log is full; 7 messages waiting, none lost",
+    expect(said({ reason: "the source is paused: the log is full", sinks: [sink("a", 7)] })).toBe(
+      "Waiting: the source is paused: the log is full; 7 messages waiting, none lost",
     );
   });
 

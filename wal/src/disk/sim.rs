@@ -15,18 +15,18 @@
 //! It does not model bit rot: synced data stays intact unless a test [changes](SimDisk::change) it.
 //!
 //! ```
-//! use hermod_wal::{Batch, Options, disk::Sim};
+//! use hermod_wal::{Batch, LogOptions, disk::SimDisk};
 //!
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
-//! let disk = Sim::new(1);
-//! let log = disk.open_log(Options::new("/log"))?;
+//! let disk = SimDisk::new(1);
+//! let log = disk.open_log(LogOptions::new("/log"))?;
 //! let orders = log.stream("orders")?;
 //! let mut batch = Batch::new();
 //! batch.append(orders, b"one");
 //! log.append(batch)?.wait()?;
 //!
-//! // The power goes and comes back.
-//! let log = disk.crash(7).open_log(Options::new("/log"))?;
+//! // Simulate a power failure and reopen the log.
+//! let log = disk.crash(7).open_log(LogOptions::new("/log"))?;
 //! let orders = log.find_stream("orders").expect("its record was durable");
 //! assert_eq!(log.bounds(orders).map(|bounds| bounds.next.0), Some(1));
 //! # Ok(())

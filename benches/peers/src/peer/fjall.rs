@@ -1,4 +1,4 @@
-//! fjall: a log-structured merge tree with a journal in front.
+//! fjall: a log-structured merge tree with a write-ahead journal.
 
 use std::{
     path::Path,
@@ -32,7 +32,7 @@ pub(super) fn open(dir: &Path, _purpose: Purpose) -> anyhow::Result<Arc<dyn Peer
 struct Fjall {
     database: Database,
     records: Keyspace,
-    /// What was there when it was opened is never trimmed.
+    /// The first record that can be trimmed. Records that existed on open are never trimmed.
     first: AtomicU64,
     next: AtomicU64,
 }

@@ -1,4 +1,4 @@
-//! glommio: direct writes through io_uring, from a runtime of its own.
+//! glommio: direct I/O through io_uring on its own runtime.
 
 use std::{
     fs::File,
@@ -17,17 +17,18 @@ use crate::{
     records::{frame_group, framed_within, records},
 };
 
-/// Its workloads, with the size of their groups.
+/// The supported workloads and their group sizes.
 pub(crate) const WORKLOADS: [(&str, usize); 3] = [
     ("group-4k", 4 << 10),
     ("group-64k", 64 << 10),
     ("group-1m", 1 << 20),
 ];
 
-/// Size of the file, that of the bench's references.
+/// File size, the same as in the benchmark's baselines.
 const FILE_BYTES: u64 = 128 << 20;
 
-/// Fills a file, and returns what writes groups into it and syncs each: the median in microseconds.
+/// Prefills a file and returns a function that writes and syncs groups, reporting the median
+/// latency in microseconds.
 pub(crate) fn prepare(
     dir: &Path,
     group_bytes: usize,

@@ -1,4 +1,4 @@
-//! mrecordlog: Quickwit's log. It keeps all records in memory, too.
+//! mrecordlog: Quickwit's log. It also keeps all records in memory.
 
 use std::{
     path::Path,
@@ -29,8 +29,8 @@ pub(super) fn open(dir: &Path, _purpose: Purpose) -> anyhow::Result<Arc<dyn Peer
 struct Mrecordlog(Mutex<(Runtime, MultiRecordLog)>);
 
 impl Peer for Mrecordlog {
-    /// In this release, `sync` hands over to the system only. That does for the workloads in which nobody is told that a
-    /// record is durable, and it takes part in no other.
+    /// In this release, `sync` only flushes to the OS, so this peer runs only the workloads that do
+    /// not acknowledge records as durable.
     fn append(&self, _producer: usize, records: &[&[u8]], durable: bool) -> anyhow::Result<()> {
         let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (runtime, log) = &mut *held;

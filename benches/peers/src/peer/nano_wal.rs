@@ -1,4 +1,4 @@
-//! nano-wal: files that grow and are deleted by age.
+//! nano-wal: growing files that are deleted by age.
 
 use std::{
     path::Path,
@@ -10,7 +10,7 @@ use nano_wal::{Wal, WalOptions, WriteEntry};
 
 use super::{Peer, Purpose};
 
-/// A batch is one writev, which takes 1,024 pieces, and a record is five.
+/// A batch is one writev call, which accepts 1,024 buffers; each record needs five.
 const BATCH_RECORDS: usize = 200;
 
 pub(super) fn open(dir: &Path, _purpose: Purpose) -> anyhow::Result<Arc<dyn Peer>> {
@@ -28,7 +28,7 @@ pub(super) fn open(dir: &Path, _purpose: Purpose) -> anyhow::Result<Arc<dyn Peer
 
 struct NanoWal {
     log: Wal,
-    /// Chooses the file. One time for all records, so that a sync reaches all of them.
+    /// Selects the file. All records share one timestamp so that a single sync covers them all.
     time_ms: i64,
 }
 

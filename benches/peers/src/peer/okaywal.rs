@@ -1,4 +1,4 @@
-//! okaywal: zero-filled segments that it recycles once its owner has taken the records over.
+//! okaywal: zero-filled segments that are recycled after their records are checkpointed.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -17,7 +17,7 @@ pub(super) fn open(dir: &Path, purpose: Purpose) -> anyhow::Result<Arc<dyn Peer>
         Purpose::Recycled => settings
             .checkpoint_after_bytes(RECYCLED_AFTER)
             .open(LogVoid)?,
-        // One segment that grows: a full one would be recycled.
+        // Use a single growing segment, because a full one would be recycled.
         Purpose::Kept => settings.checkpoint_after_bytes(u64::MAX).open(Reads)?,
     };
     Ok(Arc::new(Okaywal(log)))
@@ -36,7 +36,7 @@ impl Peer for Okaywal {
     }
 }
 
-/// Takes each record and checks it.
+/// Reads and verifies every record.
 #[derive(Debug)]
 struct Reads;
 

@@ -1,4 +1,4 @@
-//! raft-engine: the log of TiKV, with a raft group for each producer.
+//! raft-engine: TiKV's log, with one Raft group per producer.
 
 use std::{
     path::Path,
@@ -15,18 +15,18 @@ use raft_engine::{Config, Engine, LogBatch, MessageExt, ReadableSize};
 use super::{Peer, Purpose};
 use crate::records::RECORD_BYTES;
 
-/// As many as the bench has at most.
+/// The maximum number of producers in the benchmark.
 const PRODUCERS: usize = 256;
 
-/// From this size on it recycles files that nobody needs; it keeps half as much again filled ahead.
+/// Size at which obsolete files are recycled. The engine prefills 1.5 times this amount.
 const PURGED_FROM: ReadableSize = ReadableSize::mb(512);
 
-/// After how many trimmed records it is asked to look for such files: those of half a file.
+/// Trimmed records between purges, equal to half a file.
 const PURGED_AFTER: u64 = 64 << 10;
 
 pub(super) fn open(dir: &Path, purpose: Purpose) -> anyhow::Result<Arc<dyn Peer>> {
     let mut config = Config {
-        dir: dir.to_str().context("a path in UTF-8")?.to_owned(),
+        dir: dir.to_str().context("the path is not valid UTF-8")?.to_owned(),
         batch_compression_threshold: ReadableSize(0),
         ..Config::default()
     };
@@ -46,11 +46,11 @@ pub(super) fn open(dir: &Path, purpose: Purpose) -> anyhow::Result<Arc<dyn Peer>
 
 struct RaftEngine {
     engine: Engine,
-    /// For each producer.
+    /// The next index of each producer.
     next: Vec<AtomicU64>,
 }
 
-/// Entries are protobuf messages that know their index.
+/// Entries are protobuf messages that contain their own index.
 struct Entries;
 
 impl MessageExt for Entries {

@@ -1,4 +1,4 @@
-//! SQLite with a write-ahead log, through rusqlite and with its own build of SQLite.
+//! SQLite in WAL mode, using the build bundled with rusqlite.
 
 use std::{
     path::Path,
@@ -43,7 +43,7 @@ impl Sqlite {
     }
 }
 
-/// Whether a commit syncs the write-ahead log, and with it all commits before.
+/// Sets whether a commit syncs the write-ahead log, and with it all earlier commits.
 fn sync(connection: &Connection, durable: bool) -> rusqlite::Result<()> {
     let mode = if durable {
         "pragma synchronous = full"

@@ -126,7 +126,7 @@ async fn rejects_unknown_topic() {
     for topic in [0, last + 1, (1 << 16) + 1] {
         let unknown = CallRequest { topic, ..request() };
         let reason = rejection_reason(&client, unknown).await;
-        assert_eq!(reason, format!("topic {topic} is not known here"));
+        assert_eq!(reason, format!("unknown topic {topic}"));
     }
     assert_eq!(node.counters.calls(), 0);
     assert_eq!(node.counters.refused_calls(), 3);
@@ -139,7 +139,7 @@ async fn rejects_call_with_zero_timeout() {
     let mut late = request();
     late.timeout_ms = 0;
     let reason = rejection_reason(&UncheckedClient::new(&node), late).await;
-    assert_eq!(reason, "no time is left for it");
+    assert_eq!(reason, "the call's deadline has already passed");
     node.stop().await;
 }
 

@@ -95,7 +95,9 @@ test("normalizes a pasted source path", () => {
 
 test("parses the undelivered counts from the delete error", () => {
   expect(
-    undeliveredCounts("workflow `a` holds 12 messages and 3 dead letters; `discard=true` gives them up"),
+    undeliveredCounts(
+      "workflow `a` still has 12 buffered messages and 3 dead letters; use `discard=true` to delete it anyway",
+    ),
   ).toEqual({
     messages: 12,
     dead: 3,

@@ -11,7 +11,7 @@ const text = workflowText.delete;
 
 /** Parses the undelivered counts from a delete error; `undefined` for other errors. */
 export function undeliveredCounts(detail: string): { messages: number; dead: number } | undefined {
-  const found = /holds (\d+) messages and (\d+) dead letters/.exec(detail);
+  const found = /still has (\d+) buffered messages and (\d+) dead letters/.exec(detail);
   return found ? { messages: Number(found[1]), dead: Number(found[2]) } : undefined;
 }
 

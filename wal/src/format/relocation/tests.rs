@@ -13,7 +13,7 @@ fn extent(first: u64, next: u64) -> SeqRange {
 
 proptest! {
     #[test]
-    fn it_tells_what_a_map_of_single_records_tells(
+    fn matches_per_record_map_model(
         changes in prop::collection::vec((0..40_u64, 0..12_u64, 0..4_u64, any::<bool>()), 1..40),
         held in (0..40_u64, 0..40_u64),
     ) {

@@ -40,20 +40,20 @@ fn table() -> impl Strategy<Value = SegmentTable> {
 
 proptest! {
     #[test]
-    fn a_table_is_read_as_it_was_written(table in table()) {
+    fn table_round_trips(table in table()) {
         let bytes = table.encode();
         prop_assert_eq!(bytes.len(), table.bytes());
         prop_assert_eq!(SegmentTable::decode(VERSION, &bytes), Some(table));
     }
 
     #[test]
-    fn a_cut_table_is_none(table in table(), cut in any::<prop::sample::Index>()) {
+    fn truncated_table_is_rejected(table in table(), cut in any::<prop::sample::Index>()) {
         let bytes = table.encode();
         prop_assert_eq!(SegmentTable::decode(VERSION, &bytes[..cut.index(bytes.len())]), None);
     }
 
     #[test]
-    fn any_bytes_are_a_table_or_none(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
+    fn decoding_arbitrary_bytes_never_panics(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
         if let Some(table) = SegmentTable::decode(VERSION, &bytes) {
             prop_assert_eq!(table.encode().len(), bytes.len());
         }

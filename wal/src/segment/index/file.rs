@@ -5,11 +5,11 @@
 //! never required. All integers are little-endian.
 //! ```text
 //! 0   8  magic "HRMDIDX\0"              24  4  end of the segment
-//! 8   4  version, 1                     28  4  number of streams
-//! 12  4  check: crc32 of what follows   32  4  bytes of the file that count
-//! 16  8  salt of the segment            36     streams
-//! stream  u32 number, u32 runs appended, u32 runs moved, runs
-//! run     u64 first, u64 next, u32 offset, u32 end, u32 bytes of the records
+//! 8   4  version, 1                     28  4  stream count
+//! 12  4  crc32 of the following bytes   32  4  length of the valid part of the file
+//! 16  8  segment salt                   36     streams
+//! stream  u32 number, u32 appended run count, u32 moved run count, runs
+//! run     u64 first, u64 next, u32 offset, u32 end, u32 total record bytes
 //! ```
 
 use std::io;

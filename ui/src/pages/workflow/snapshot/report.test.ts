@@ -4,7 +4,7 @@ import { reportOf } from "./report";
 const snapshot = { rows_done: 250, rows: 1_000, tables_done: 1, tables: 4, began_ms: 100_000 };
 
 test("estimates the remaining time from the rows copied so far", () => {
-  const progress = reportOf({ phase: "copies tables", snapshot }, 110_000)?.progress;
+  const progress = reportOf({ phase: "snapshotting", snapshot }, 110_000)?.progress;
   expect(progress).toEqual({
     rowsDone: 250,
     rows: 1_000,
@@ -27,6 +27,6 @@ test("labels known gauges, and returns no report for a source without one", () =
     { name: "retained_bytes", value: 2_097_152 },
     { name: "of_tomorrow", value: 1 },
   ];
-  expect(reportOf({ phase: "reads changes", gauges }, 0)?.figures).toEqual([["Retained WAL", "2.0 MiB"]]);
+  expect(reportOf({ phase: "streaming changes", gauges }, 0)?.figures).toEqual([["Retained WAL", "2.0 MiB"]]);
   expect(reportOf(undefined, 0)).toBeUndefined();
 });
