@@ -281,5 +281,5 @@ fn rejects_duplicate_group_member() {
     let problems = entry.configure(&config).err().unwrap();
     let problem = problems.iter().next().unwrap();
     assert_eq!(problem.pointer, "/fallback_ids/1");
-    assert_eq!(problem.message, "sink `a` stands twice");
+    assert_eq!(problem.message, "sink `a` is listed twice");
 }

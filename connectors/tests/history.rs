@@ -191,7 +191,7 @@ async fn rejects_table_whose_key_allows_only_one_version() {
         .write(&batch(1, [change_at(1, CREATE, &thing(1, "a", 1))]))
         .await;
     let error = error.unwrap_err().report();
-    assert!(error.contains("one row only"), "{error}");
+    assert!(error.contains("only one row per entity"), "{error}");
     let columns = "SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute
         WHERE attrelid = 'things'::regclass AND attnum > 0 AND NOT attisdropped";
     assert_eq!(server.sql(columns).trim(), "id note level");

@@ -152,7 +152,7 @@ async fn custom_query_uses_same_placeholders_in_every_database() {
     }
     let config = json!({"path": "/x.db", "table": "t"});
     let request = LookupQuery::by(["a", "b"]).with_query("SELECT $1");
-    let expected = ["/query: has no `$2`, where that value is to stand"];
+    let expected = ["/query: is missing the placeholder `$2` for the corresponding key"];
     assert_eq!(validation_errors("sql_query", &config, &request), expected);
 }
 
@@ -180,7 +180,7 @@ async fn batches_keys_into_one_statement_and_isolates_incomparable_key() {
     let rows = find_rendered(&by_id, &keys).await;
     assert_eq!(rows[0], r#"{"id":"00112233-4455-6677-8899-aabbccddeeff"}"#);
     assert!(
-        rows[1].contains("PostgreSQL cannot compare such a value (22P02)"),
+        rows[1].contains("PostgreSQL cannot compare the given value (22P02)"),
         "{rows:?}"
     );
 }
@@ -203,7 +203,7 @@ async fn reports_missing_table_or_column_and_recovers_once_fixed() {
         run("CREATE TABLE later (no BIGINT)");
         let error = lookup.find(&keys).await.unwrap_err();
         let report =
-            "there is no column `id`; there are `no`; to fix it: correct `by` of the node `lookup`";
+            "column `id` does not exist; the available columns are `no`; to fix it: correct `by` in the `lookup` step";
         assert_eq!(error.report(), report);
         run("ALTER TABLE later RENAME COLUMN no TO id");
         run("INSERT INTO later VALUES (1)");

@@ -63,7 +63,7 @@ async fn every_connector_connects_through_proxy() {
                 .unwrap_err();
             let text = error.report();
             assert!(
-                text.contains("the proxy `127.0.0.1:"),
+                text.contains("through proxy `127.0.0.1:"),
                 "{scheme} {kind}: {text}"
             );
             assert_eq!(

@@ -189,7 +189,7 @@ async fn values_are_stored_exactly_or_rejected() {
     let outcomes = write(&mut sink, &batch(1, all.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "wxr");
     assert!(
-        format!("{:?}", outcomes[1]).contains("declared STRING"),
+        format!("{:?}", outcomes[1]).contains("declared as STRING"),
         "{outcomes:?}"
     );
     let [.., last] = all;
@@ -267,7 +267,7 @@ async fn parent_upsert_keeps_child_rows_and_unchanged_columns() {
     ];
     let outcomes = write(&mut sink, &batch(5, third.clone())).await;
     assert_eq!(outcome_codes(&outcomes), "xrr");
-    assert!(format!("{:?}", outcomes[0]).contains("refers to one that is not there"));
+    assert!(format!("{:?}", outcomes[0]).contains("violates a foreign key constraint"));
     let [_, rest @ ..] = third;
     assert_eq!(
         outcome_codes(&write(&mut sink, &batch(6, rest)).await),
@@ -419,9 +419,9 @@ async fn each_file_problem_has_its_own_error_message() {
     let missing = file.0.path().join("nowhere/shop.db");
     std::fs::write(file.0.path().join("text.db"), "x".repeat(4096)).unwrap();
     for (path, expected) in [
-        (missing, "the folder `"),
-        (file.0.path().to_owned(), "is a folder"),
-        (file.0.path().join("text.db"), "no database"),
+        (missing, "directory `"),
+        (file.0.path().to_owned(), "is a directory"),
+        (file.0.path().join("text.db"), "is not a database"),
     ] {
         let error = factory(&path, json!({}))
             .open(context(1))

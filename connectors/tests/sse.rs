@@ -133,7 +133,7 @@ async fn warns_that_stream_without_ids_cannot_be_resumed() {
     );
     assert_ne!(first[0].id, second[0].id, "each is an event of its own");
     let warning = reader.source.report().warning.unwrap();
-    assert!(warning.contains("is gone"), "{warning}");
+    assert!(warning.contains("are lost"), "{warning}");
     assert!(
         server
             .seen()
@@ -180,12 +180,12 @@ async fn http_errors_include_hints() {
         (
             MockHttpAction::status(200).with_header("Content-Type", "application/json"),
             ErrorKind::Auth,
-            "no stream of events",
+            "not an event stream",
         ),
         (
             MockHttpAction::Close,
             ErrorKind::Unavailable,
-            "no stream from",
+            "cannot open the event stream",
         ),
     ] {
         let server = MockHttpServer::start_with(move |_| response.clone());

@@ -323,7 +323,7 @@ async fn heartbeat_detects_unresponsive_peer() {
     let mut reader = reader;
     let error = reader.read_error().await;
     assert!(
-        error.report().contains("does not answer any more"),
+        error.report().contains("stopped responding"),
         "{}",
         error.report()
     );

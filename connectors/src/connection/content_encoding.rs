@@ -178,7 +178,7 @@ mod tests {
         for (coding, body) in [("gzip", gzip(&bomb)), ("zstd", zstd)] {
             let rejection = decompress_with(&[coding], body, 1000).unwrap_err();
             assert_eq!(rejection.kind, PushRejectionKind::TooLarge, "{rejection}");
-            assert!(rejection.message.contains("1000 bytes once it is unpacked"));
+            assert!(rejection.message.contains("1000 bytes after decompression"));
         }
         let rejection = decompress_with(&["gzip"], gzip(TEXT), TEXT.len() - 1).unwrap_err();
         assert_eq!(rejection.kind, PushRejectionKind::TooLarge);

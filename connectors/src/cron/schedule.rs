@@ -119,12 +119,12 @@ mod tests {
     #[test]
     fn rejects_invalid_schedule_with_reason() {
         let parse_error = |text| CronSchedule::parse_cron(text).unwrap_err();
-        assert!(parse_error("every day").starts_with("`every day` is no schedule of minute, hour"));
+        assert!(parse_error("every day").starts_with("`every day` is not a valid cron expression (minute, hour"));
         assert!(parse_error("61 * * * *").ends_with("number out of bounds"));
         let error = CronSchedule::parse_zone("Berlin").unwrap_err();
         assert_eq!(
             error,
-            "`Berlin` is no time zone; names are like `Europe/Berlin`"
+            "unknown time zone `Berlin`; use an IANA name such as `Europe/Berlin`"
         );
         // February 30 never occurs.
         let never = CronSchedule::new("0 0 30 2 *", "UTC").unwrap();

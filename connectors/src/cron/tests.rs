@@ -96,6 +96,6 @@ async fn rejects_schedule_that_never_fires() {
     let error = CronSource::open(config, None, context).await.err();
     assert_eq!(
         error.unwrap().to_string(),
-        "the schedule `0 0 30 2 *` is never due"
+        "the schedule `0 0 30 2 *` has no future occurrences"
     );
 }

@@ -81,7 +81,7 @@ mod tests {
         assert_eq!(name("{table}", "Orders").as_deref(), Ok("orders"));
         assert_eq!(
             name("shop-{table}", "a b").unwrap_err(),
-            "`shop-a b` is no name that an index can have"
+            "`shop-a b` is not a valid index name"
         );
         assert_eq!(name(".own-{table}", "a").as_deref(), Ok(".own-a"));
         for table in [".kibana", "_all", "a,b", "*", "..", "<x-{now/d}>"] {

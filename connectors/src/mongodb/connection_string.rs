@@ -215,12 +215,12 @@ mod tests {
     #[test]
     fn rejects_invalid_connection_string_without_leaking_password() {
         for (text, part) in [
-            ("http://swordfish@db", "write `mongodb://"),
-            ("mongodb://u:swordfish@", "names no server"),
-            ("mongodb://u:swordfish@db:port", "names no server"),
+            ("http://swordfish@db", "use `mongodb://"),
+            ("mongodb://u:swordfish@", "has no valid host"),
+            ("mongodb://u:swordfish@db:port", "has no valid host"),
             (
                 "mongodb+srv://u:swordfish@c.example.com/",
-                "name the servers",
+                "list the servers",
             ),
             (
                 "mongodb://u:swordfish@db/?authMechanism=GSSAPI",

@@ -89,8 +89,8 @@ impl SinkConnector for MongodbSink {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mongodb",
         title: "MongoDB",
-        summary: "Upserts and deletes MongoDB documents to match the latest message for each; tested \
-         against FerretDB, not verified against MongoDB itself.",
+        summary: "Upserts and deletes MongoDB documents to match the messages. Tested against \
+         FerretDB; not verified against MongoDB.",
         stability: ConnectorStability::Experimental,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Durable,

@@ -176,12 +176,12 @@ mod tests {
     #[test]
     fn rejects_invalid_url_without_leaking_password() {
         for (url, part) in [
-            ("mqtt://ann:swordfish@host", "put them into `username`"),
+            ("mqtt://ann:swordfish@host", "set `username`"),
             ("http://host", "scheme `http`"),
             ("wss://host/mqtt", "WebSockets"),
-            ("host:1883", "write `mqtt://host:1883`"),
-            ("mqtt://host/path", "behind the port"),
-            ("mqtt://", "write `mqtt://host:1883`"),
+            ("host:1883", "use `mqtt://host:1883`"),
+            ("mqtt://host/path", "after the port"),
+            ("mqtt://", "use `mqtt://host:1883`"),
         ] {
             let message = MqttAccess::new(url).parse_url().unwrap_err();
             assert!(message.contains(part), "{url}: {message}");

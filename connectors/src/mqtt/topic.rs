@@ -83,8 +83,8 @@ mod tests {
         assert_eq!(topic("$own/{table}", "$x").unwrap(), "$own/$x");
         for (route, table, reason) in [
             ("x/{table}", "", "the message has no {table} for its topic"),
-            ("x/{table}", "a+", "`x/a+` is no topic that can be sent to"),
-            ("{table}", "$SYS/x", "`$SYS/x` is the server's own topic"),
+            ("x/{table}", "a+", "`x/a+` is not a valid topic name"),
+            ("{table}", "$SYS/x", "`$SYS/x` is reserved for the broker"),
         ] {
             assert_eq!(topic(route, table).unwrap_err(), reason);
         }

@@ -83,8 +83,8 @@ fn address(config: &SqlQueryConfig) -> Result<MysqlConnectOptions, ConnectorErro
 /// Source: server error references of MySQL 8.4 and MariaDB 10.11.
 fn with_hint(error: MysqlSessionError) -> ConnectorError {
     let fix = match error.code() {
-        Some(1146 | 1051) => "check `table` or `query`",
-        Some(1054 | 1052) => "check `query`, `key` and `incremental_column`",
+        Some(1146 | 1051) => "correct `table` or `query`",
+        Some(1054 | 1052) => "correct `query`, `key` or `incremental_column`",
         Some(1060) => "give each column in `query` a unique name",
         Some(1064 | 1149 | 1295 | 1248) => "`query` must be a single valid SELECT statement",
         Some(1792) => "`query` must be read-only",

@@ -277,6 +277,6 @@ mod tests {
         let (event, ()) = tokio::join!(session.next_event(silence), sends);
         assert_eq!(event.unwrap().unwrap().len(), 99);
         let error = session.next_event(silence).await.unwrap_err();
-        assert_eq!(error.to_string(), "`db:1` did not answer within 30 s");
+        assert_eq!(error.to_string(), "`db:1` did not respond within 30 s");
     }
 }

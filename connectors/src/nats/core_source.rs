@@ -25,9 +25,9 @@ pub struct NatsCoreConfig {
     /// Server addresses and credentials.
     #[serde(flatten)]
     pub access: NatsConnectionConfig,
-    /// The subject to subscribe to, such as `prices.eur`, `prices.*` or `prices.>`. Delivery is not
-    /// durable: messages published while the workflow is stopped or disconnected are lost. Use the
-    /// `nats` source to read from a stream.
+    /// The subject to subscribe to, such as `prices.eur`, `prices.*` or `prices.>`. Delivery is
+    /// not durable: messages published while the workflow is stopped or disconnected are lost. Use
+    /// the `nats` source to read from a stream.
     #[schemars(example = "prices.>")]
     pub subject: String,
     /// The queue group to join. Each message is delivered to one member of the group.

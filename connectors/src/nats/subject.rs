@@ -103,9 +103,9 @@ mod tests {
         assert_eq!(subject(&message), "cdc.shop.a.b.update");
         for (table, reason) in [
             ("", "the message has no {table} for its subject"),
-            ("a b", "`cdc.shop.a b.update` is no subject"),
-            ("a.>", "`cdc.shop.a.>.update` is no subject"),
-            ("a.", "`cdc.shop.a..update` is no subject"),
+            ("a b", "`cdc.shop.a b.update` is not a valid subject"),
+            ("a.>", "`cdc.shop.a.>.update` is not a valid subject"),
+            ("a.", "`cdc.shop.a..update` is not a valid subject"),
         ] {
             message.table = table.into();
             let error = route.subject(&message).unwrap_err();
@@ -126,7 +126,7 @@ mod tests {
             ("{table}.x", "_INBOX.a"),
         ] {
             let error = subject(route, table).unwrap_err();
-            assert!(error.ends_with("is the server's own subject"), "{error}");
+            assert!(error.ends_with("is a reserved subject"), "{error}");
         }
         let kept = subject("$KV.tables.{table}", "$JS.x").unwrap();
         assert_eq!(kept, "$KV.tables.$JS.x");

@@ -178,11 +178,11 @@ mod tests {
     #[test]
     fn rejects_invalid_url_without_leaking_password() {
         for (url, part) in [
-            ("amqp://joe:swordfish@mq:5672", "put them into `username`"),
+            ("amqp://joe:swordfish@mq:5672", "put them in `username`"),
             ("http://mq:5672", "scheme `http`"),
             ("mq:5672", "scheme `mq`"),
-            ("", "write `amqp://host:port`"),
-            ("amqp://mq/?heartbeat=5", "have no meaning here"),
+            ("", "use `amqp://host:port`"),
+            ("amqp://mq/?heartbeat=5", "query string or fragment"),
         ] {
             let message = RabbitmqAccess::new(url).parse_url().unwrap_err();
             assert!(message.contains(part), "{url}: {message}");

@@ -176,9 +176,9 @@ mod tests {
         for (addr, part) in [
             ("redis://:swordfish@db:6379", "put them into `username`"),
             ("http://db:6379", "scheme `http`"),
-            ("redis://db/orders", "`orders` is not the number"),
-            ("", "write `host:port`"),
-            ("db:port", "write `host:port`"),
+            ("redis://db/orders", "`orders` is not a valid database number"),
+            ("", "use `host:port`"),
+            ("db:port", "use `host:port`"),
         ] {
             let message = parts(addr).unwrap_err();
             assert!(message.contains(part), "{addr}: {message}");

@@ -267,7 +267,7 @@ impl Source for RedisStreamSource {
         let mut report = SourceReport::default();
         match &self.reader {
             RedisReadMode::Standalone { log, .. } => {
-                report.phase = "reading entries".into();
+                report.phase = "reading".into();
                 let behind = log
                     .backlog
                     .map(|waiting| SourceGauge::new("entries_behind", waiting as f64));
@@ -275,7 +275,7 @@ impl Source for RedisStreamSource {
                 report.warning.clone_from(&log.lost);
             }
             RedisReadMode::Group { group, .. } => {
-                report.phase = "reading entries as a consumer group member".into();
+                report.phase = "reading as a consumer group member".into();
                 let removed = group.removed;
                 report
                     .gauges

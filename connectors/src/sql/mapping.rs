@@ -246,7 +246,7 @@ impl SqlTableMapping {
         if self.table.key.is_empty() {
             return Err(format!(
                 "the message is {what}, but table {} has no primary key to identify the row; to \
-                 fix this, run: ALTER TABLE {0} ADD PRIMARY KEY (...)",
+                 fix it, run: ALTER TABLE {0} ADD PRIMARY KEY (...)",
                 self.table.sql
             ));
         }

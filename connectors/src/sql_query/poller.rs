@@ -153,7 +153,7 @@ impl SqlQueryPoller {
         up_to: Option<&SqlCursorValue>,
         events: &Sender<Result<SqlPollEvent, ConnectorError>>,
     ) -> Result<bool, ConnectorError> {
-        self.set_phase("reading rows");
+        self.set_phase("reading");
         let mut rows = self.row_encoder();
         loop {
             // Fetch one extra row to learn whether more follow, and to detect duplicate sort keys

@@ -111,7 +111,7 @@ impl SqlQueryPoller {
         let is_blind = !self.position.sees && self.config.lag_ms.is_none();
         is_blind.then(|| {
             format!(
-                "{NO_TRANSACTION_INFO}; to fix this: {}",
+                "{NO_TRANSACTION_INFO}; to fix it: {}",
                 self.reader.open_transactions_hint()
             )
         })

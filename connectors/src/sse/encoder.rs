@@ -83,7 +83,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn text_arrives_with_its_line_breaks_as_lf(text in "[ a:\\n\\rdé\u{feff}]{0,40}") {
+        fn round_trip_normalizes_line_breaks_to_lf(text in "[ a:\\n\\rdé\u{feff}]{0,40}") {
             let plain = text.replace("\r\n", "\n").replace('\r', "\n");
             prop_assert_eq!(round_trip(text.as_bytes()), ("message".to_owned(), Bytes::from(plain)));
         }

@@ -259,7 +259,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_does_not_matter_where_the_stream_is_cut_nor_what_ends_its_lines(
+        fn parsing_is_independent_of_chunk_boundaries_and_line_endings(
             lines in vec(select(vec!["data: a", "data:b", "data", "id: 7", "id", "event: e", ": c", "", "", "retry: 5", "x"]), 0..30),
             ends in vec(select(vec!["\n", "\r", "\r\n"]), 30),
             cuts in vec(any::<prop::sample::Index>(), 0..8),

@@ -246,7 +246,7 @@ mod tests {
         for (text, expected) in [
             ("{schema}", "no `schema`"),
             ("{payload.c}", "no `c`"),
-            ("{payload.d}", "no text or number"),
+            ("{payload.d}", "not a string or a number"),
         ] {
             let reason = render(text, &message).unwrap_err();
             assert!(reason.contains(expected), "{reason}");

@@ -29,7 +29,7 @@ async fn wrong_password_is_reported_without_being_shown() {
     for credentials in [user("guessed"), json!({"api_key": "guessed"}), json!({})] {
         let (kind, report) = probe_error(&server.url(""), credentials).await;
         assert_eq!(kind, ErrorKind::Auth);
-        assert!(report.contains("does not let Hermod in"), "{report}");
+        assert!(report.contains("authentication with"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
     }
 }
@@ -41,13 +41,13 @@ async fn distinguishes_wrong_service_from_unreachable_server() {
     let (kind, report) = probe_error(&web_server.url("/shop"), json!({})).await;
     assert_eq!(kind, ErrorKind::Auth);
     assert!(
-        report.contains("leads to Elasticsearch or OpenSearch"),
+        report.contains("points to Elasticsearch or OpenSearch"),
         "{report}"
     );
     assert_eq!(web_server.seen()[0].target, "/shop/_bulk");
     let (kind, report) = probe_error(&format!("http://127.0.0.1:{}", free_port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
-    assert!(report.contains("cannot be reached"), "{report}");
+    assert!(report.contains("cannot connect to"), "{report}");
     // A server that answers every request with an HTML page must not count as accepting messages.
     let web_server =
         MockHttpServer::start_with(|_| MockHttpAction::status(200).with_body("<html>"));
@@ -76,7 +76,7 @@ async fn verifies_certificate_and_reports_plaintext_to_tls_port() {
     assert_eq!(kind, ErrorKind::Unavailable);
     assert!(report.contains("UnknownIssuer"), "{report}");
     let (_, report) = probe_error(&format!("http://{}", tls_proxy.address), json!({})).await;
-    assert!(report.contains("write `https`"), "{report}");
+    assert!(report.contains("use `https`"), "{report}");
 }
 
 #[tokio::test]

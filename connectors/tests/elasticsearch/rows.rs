@@ -141,7 +141,7 @@ async fn unreadable_document_is_not_treated_as_missing() {
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(
-        error.report().contains("does not give the document `1`"),
+        error.report().contains("cannot fetch document `1`"),
         "{}",
         error.report()
     );

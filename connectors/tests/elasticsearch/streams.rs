@@ -28,7 +28,7 @@ async fn message_goes_to_daily_index_of_its_timestamp() {
         [RecordOutcome::Written, RecordOutcome::Written]
     );
     assert!(
-        matches!(&outcomes[2], RecordOutcome::Rejected { reason } if reason.contains("`at` is no time"))
+        matches!(&outcomes[2], RecordOutcome::Rejected { reason } if reason.contains("`at` is not a valid timestamp"))
     );
     for (day, id) in [("2020.06.09", "a"), ("2020.06.10", "b")] {
         assert_eq!(

@@ -53,7 +53,7 @@ async fn repeated_page_token_is_reported_instead_of_looping() {
     assert!(
         error
             .report()
-            .contains("names a page as the next one that was read already")
+            .contains("links to a next page that was already read")
     );
     assert_eq!(server.seen().len(), 2);
 }
@@ -249,7 +249,7 @@ async fn detects_list_that_is_not_in_ascending_order() {
     let mut reader = open(&config(&server, &overrides), None).await;
     let error = reader.read_error().await;
     assert!(
-        error.report().contains("comes behind later ones"),
+        error.report().contains("came after newer ones"),
         "{}",
         error.report()
     );
@@ -293,7 +293,7 @@ async fn errors_say_what_to_check() {
         (
             MockHttpAction::status(403),
             ErrorKind::Auth,
-            "lack the right",
+            "lack the required permission",
         ),
         (MockHttpAction::status(404), ErrorKind::Auth, "check `url`"),
         (
@@ -309,13 +309,13 @@ async fn errors_say_what_to_check() {
         (
             MockHttpAction::status(200).with_body(page),
             ErrorKind::Auth,
-            "page for browsers",
+            "HTML or XML",
         ),
         (MockHttpAction::status(500), ErrorKind::Unavailable, "500"),
         (
             MockHttpAction::Close,
             ErrorKind::Unavailable,
-            "cannot be reached",
+            "cannot reach",
         ),
         (
             MockHttpAction::status(403)

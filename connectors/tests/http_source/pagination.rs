@@ -104,7 +104,7 @@ async fn detects_server_that_ignores_page_parameter() {
         let mut reader = open(&config(&server, &json!({"pages": pages})), None).await;
         let error = reader.read_error().await;
         assert!(
-            error.report().contains("does not seem to know `p`"),
+            error.report().contains("appears to ignore `p`"),
             "{}",
             error.report()
         );
@@ -140,7 +140,7 @@ async fn i9_poll_limits_page_count_and_body_size() {
         let error = reader.read_error().await;
         assert_eq!(error.kind(), ErrorKind::Auth);
         assert!(
-            error.report().contains("longer than 2048 bytes"),
+            error.report().contains("exceeds 2048 bytes"),
             "{}",
             error.report()
         );
@@ -176,7 +176,7 @@ async fn next_page_on_another_origin_is_not_requested() {
     let error = reader.read_error().await;
     assert_eq!(error.kind().policy(), ErrorPolicy::Pause);
     assert!(
-        error.report().contains("is sent nowhere else"),
+        error.report().contains("never sent to another origin"),
         "{}",
         error.report()
     );

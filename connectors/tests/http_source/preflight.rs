@@ -21,7 +21,7 @@ async fn check_shows_first_record_count_and_next_page() {
     let findings = factory.check().await.unwrap();
     let texts: Vec<_> = findings.iter().map(|finding| &*finding.text).collect();
     let first = format!(
-        "the first page holds 2 records; the first one is `{}`",
+        "the first page has 2 records; the first is `{}`",
         order(1, 0)
     );
     assert_eq!(texts[0], first);
@@ -74,7 +74,7 @@ async fn check_warns_about_unconfigured_pagination() {
     assert!(
         findings
             .iter()
-            .any(|finding| finding.text.contains("are left out"))
+            .any(|finding| finding.text.contains("be skipped"))
     );
 }
 

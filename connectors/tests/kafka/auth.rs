@@ -81,7 +81,7 @@ async fn accepts_only_certificates_from_trusted_ca() {
         .await
         .expect_err("it speaks TLS");
     assert!(
-        error.report().contains("needs `tls: {}`"),
+        error.report().contains("set `tls: {}`"),
         "{}",
         error.report()
     );

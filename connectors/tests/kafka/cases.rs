@@ -119,7 +119,7 @@ async fn case_k4_commit_marker_is_not_lag_and_open_transaction_is_reported() {
     let warning = reader
         .wait_for_report(|report| report.warning.clone())
         .await;
-    assert_eq!(warning, "`k4/0` waits for another producer's transaction");
+    assert_eq!(warning, "`k4/0` is blocked by another producer's open transaction");
     server.end("k4-open", "abort");
     reader.source.close().await.unwrap();
 }

@@ -30,8 +30,8 @@ async fn lists_topics_with_findings_and_samples_oldest_records() {
         assert_eq!(
             texts.collect::<Vec<_>>(),
             [
-                "it has 2 partitions; order holds within each",
-                "it has one replica only: what a server loses with its disk is gone",
+                "the topic has 2 partitions; ordering is guaranteed only within a partition",
+                "the topic has only one replica, so a broker disk failure loses data",
             ]
         );
         // Internal topics are hidden.
@@ -54,7 +54,7 @@ async fn missing_topic_finding_includes_create_command() {
     for findings in [source_factory.check().await, sink_factory.check().await] {
         let finding = &findings.unwrap()[0];
         assert_eq!(finding.weight, FindingSeverity::Fault);
-        assert!(finding.text.ends_with("the topic `nowhere` is missing"));
+        assert!(finding.text.ends_with("the topic `nowhere` does not exist"));
         let fix = finding.mend.as_deref();
         assert_eq!(fix, Some("kafka-topics.sh --create --topic nowhere"));
     }

@@ -35,13 +35,13 @@ async fn case_k1_reports_records_lost_to_retention_as_gap_with_count() {
         }
     };
     assert!(error.is_gap());
-    assert!(error.report().contains("5 in all"), "{}", error.report());
+    assert!(error.report().contains("; 5 unread"), "{}", error.report());
     reader.source.close().await.unwrap();
 
     let mut reader = open(server, "k1", json!({"on_loss": "continue"}), position).await;
     assert_eq!(&*reader.read(1).await[0].id, "k1/0/15");
     reader
-        .wait_for_report(|report| report.warning.as_ref()?.contains("5 in all").then_some(()))
+        .wait_for_report(|report| report.warning.as_ref()?.contains("; 5 unread").then_some(()))
         .await;
     reader.source.close().await.unwrap();
 }
@@ -66,7 +66,7 @@ async fn case_k2_detects_recreated_topic() {
     let opened = factory(&config).open(reader.position.clone(), cx).await;
     let error = opened.err().expect("it is another topic");
     assert!(
-        error.is_gap() && error.report().contains("made anew"),
+        error.is_gap() && error.report().contains("recreated"),
         "{}",
         error.report()
     );

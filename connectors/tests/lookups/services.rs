@@ -75,7 +75,7 @@ async fn distinguishes_zero_one_and_multiple_matches() {
     let keys = ["gone", "silent", "none", "null", "one", "two"].map(Value::from);
     let facts = find_rendered(&lookup, &keys).await;
     assert_eq!(facts[..5], ["-", "-", "-", "-", r#"{"n":1}"#]);
-    assert!(facts[5].contains("2 records for it, not one"), "{facts:?}");
+    assert!(facts[5].contains("2 records for the key, expected one"), "{facts:?}");
     assert!(find_rendered(&lookup, &[json!("odd")]).await[0].starts_with('!'));
     let moved = lookup.find(&[vec![json!("moved")]]).await.unwrap_err();
     assert_eq!(moved.kind(), ErrorKind::Auth, "a redirect is not followed");
@@ -98,6 +98,6 @@ async fn outage_error_has_retry_after_and_omits_key() {
     let problems = validation_errors("http", &config, &request);
     assert_eq!(
         problems,
-        ["/path: has no `{2}`, where that value is to stand"]
+        ["/path: is missing the placeholder `{2}` for one of the keys"]
     );
 }

@@ -68,7 +68,7 @@ async fn verifies_certificate_and_reports_tls_mismatch() {
 async fn reports_closed_port_and_non_mongodb_server() {
     let (kind, report) = probe_error(&format!("127.0.0.1:{}", free_port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
-    assert!(report.contains("nothing listens there"), "{report}");
+    assert!(report.contains("check that the server is running"), "{report}");
     let site = hermod_testkit::MockHttpServer::start();
     let (kind, report) = probe_error(&format!("127.0.0.1:{}", site.port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable, "{report}");
@@ -112,7 +112,7 @@ async fn discovers_primary_from_any_member() {
         mock_with_hello(doc! {"isWritablePrimary": false, "setName": "rs0", "ok": 1.0});
     let (kind, report) = probe_error(&without_primary.address(), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
-    assert!(report.contains("no primary at the moment"), "{report}");
+    assert!(report.contains("currently has no primary"), "{report}");
     let uri = format!("mongodb://{}/?replicaSet=rs1", without_primary.address());
     let (kind, report) = probe_error("", json!({"uri": uri, "host": null})).await;
     assert_eq!(kind, ErrorKind::Auth);

@@ -118,7 +118,7 @@ async fn case_11000_on_non_id_field_dead_letters_only_that_message() {
         for (at, outcome) in outcomes.iter().enumerate() {
             match at {
                 4 => assert!(
-                    rejection_reason(outcome).contains("only one may have"),
+                    rejection_reason(outcome).contains("violates a unique index"),
                     "{outcome:?}"
                 ),
                 _ => assert_eq!(*outcome, RecordOutcome::Written, "{at}"),
@@ -173,7 +173,7 @@ async fn case_rejects_only_document_over_16_mib() {
     let texts = [1, 17 << 20, 2].map(|length| "x".repeat(length));
     let outcomes = write(&mut *sink, &batch(documents(texts))).await;
     assert!(
-        rejection_reason(&outcomes[1]).contains("16777216 is the most"),
+        rejection_reason(&outcomes[1]).contains("accepts at most 16777216"),
         "{:?}",
         outcomes[1]
     );
@@ -231,7 +231,7 @@ async fn case_retries_write_not_confirmed_by_majority() {
     let error = sink.write(&one).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(
-        error.report().contains("has not confirmed it"),
+        error.report().contains("did not acknowledge the write"),
         "{}",
         error.report()
     );

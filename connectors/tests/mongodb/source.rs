@@ -179,8 +179,8 @@ async fn case_expired_resume_token_stops_source_and_reports_gap() {
     assert!(error.is_gap());
     let report = error.report();
     for part in [
-        "`orders` from 2024-01-12T21:44:35Z on is gone",
-        "copy the collection anew",
+        "`orders` since 2024-01-12T21:44:35Z are no longer in the oplog",
+        "take a new snapshot of the collection",
     ] {
         assert!(report.contains(part), "{report}");
     }
@@ -228,7 +228,7 @@ async fn case_resumes_after_dropped_or_renamed_collection_is_recreated() {
     server.emit(doc! {"operationType": "invalidate"});
     server.insert(1);
     let (_, position) = read(&mut *source, 1).await;
-    assert!(source.report().warning.unwrap().contains("is gone (drop)"));
+    assert!(source.report().warning.unwrap().contains("no longer exists (drop)"));
     // The stream was invalidated and restarted after the invalidate event.
     let streams = server.received("aggregate");
     let last = streams.last().unwrap().get_array("pipeline").unwrap()[0]
@@ -333,7 +333,7 @@ async fn i13_invalid_utf8_dead_letters_one_document_in_snapshot_and_change_strea
         assert_eq!((reason(0), reason(3)), (None, None));
         for (index, field) in [(1, "user.name` is"), (2, r"Latin1-\xe9` is")] {
             let reason = reason(index).unwrap();
-            let document = format!("document `{}` of `orders`", first + index);
+            let document = format!("document `{}` in `orders`", first + index);
             assert!(
                 reason.contains(&document) && reason.contains(field),
                 "{reason}"

@@ -36,7 +36,7 @@ async fn accepts_valid_user_and_reports_wrong_password() {
         ] {
             let (kind, report) = probe(&server, &wrong).await.unwrap_err();
             assert_eq!(kind, ErrorKind::Auth, "{report}");
-            assert!(report.contains("does not let Hermod in"), "{report}");
+            assert!(report.contains("authentication with"), "{report}");
             assert!(!report.contains("guessed"), "{report}");
         }
     }
@@ -61,13 +61,13 @@ async fn accepts_certificate_from_trusted_ca() {
     assert_eq!(kind.policy(), ErrorPolicy::Pause);
     assert!(report.contains("`tls.ca_file`"), "{report}");
     let (_, report) = probe(&server, &json!({})).await.unwrap_err();
-    assert!(report.contains("write `mqtts://`"), "{report}");
+    assert!(report.contains("use `mqtts://`"), "{report}");
     let plain = MosquittoTestBroker::shared();
     let encrypted = format!("mqtts://127.0.0.1:{}", plain.port());
     let (_, report) = probe(plain, &json!({"url": encrypted, "tls": trusted}))
         .await
         .unwrap_err();
-    assert!(report.contains("write `mqtt://`"), "{report}");
+    assert!(report.contains("use `mqtt://`"), "{report}");
 }
 
 #[test]

@@ -105,7 +105,7 @@ async fn case_m4_reports_client_id_in_use() {
             }
         };
         let report = error.report();
-        let expected = format!("another program uses the client id `{topic}`");
+        let expected = format!("another client is using the client ID `{topic}`");
         assert!(report.contains(&expected), "{report}");
         server.publish(&["-t", &topic, "-q", "1"], "x");
         assert_eq!(second.payloads(1).await, ["x"]);
@@ -153,7 +153,7 @@ async fn case_m6_check_warns_about_mosquitto_queue_limit() {
     let findings = source(&config).check().await.unwrap();
     let found = findings
         .iter()
-        .any(|found| found.text.contains("keeps 1,000 messages"));
+        .any(|found| found.text.contains("queues 1,000 messages"));
     assert!(found, "{findings:?}");
     let position = MqttTestReader::open(&config, None).await.close().await;
     let numbers = 1..=1500;
@@ -187,7 +187,7 @@ async fn case_m7_rejects_messages_that_broker_would_acknowledge_and_drop() {
     for (overrides, reason) in [
         (
             json!({"max_message_bytes": 1000}),
-            "2000 bytes, and `max_message_bytes` is 1000",
+            "2000 bytes, but `max_message_bytes` is 1000",
         ),
         (json!({"version": "v5"}), "too large"),
         (json!({"version": "v5", "qos": 2}), "too large"),
@@ -212,7 +212,7 @@ async fn case_m7_rejects_messages_that_broker_would_acknowledge_and_drop() {
     let findings = sink(&config).check().await.unwrap();
     let found = findings
         .iter()
-        .any(|found| found.text.contains("confirms also what it refuses"));
+        .any(|found| found.text.contains("also acknowledges messages that it discards"));
     assert!(found, "{findings:?}");
 }
 

@@ -137,7 +137,7 @@ async fn qos_2_drops_redeliveries_but_not_new_messages() {
         server.launch();
         let mut reader = MqttTestReader::open(&config, position).await;
         let warning = reader.source.report().warning.unwrap();
-        assert!(warning.contains("had forgotten the session"), "{warning}");
+        assert!(warning.contains("lost the session"), "{warning}");
         assert_eq!(reader.read().await.unwrap(), [], "a position alone");
         reader.acknowledge().await;
         send(&server, "5\n6\n7\n8");

@@ -67,7 +67,7 @@ async fn narrow_column_error_includes_alter_statement() {
     assert_eq!(outcome_codes(&outcomes), "wxr");
     let reason = format!("{:?}", outcomes[1]);
     assert!(
-        reason.contains("`note` holds 3 characters, this value has 4"),
+        reason.contains("`note` holds 3 characters, but the value has 4"),
         "{reason}"
     );
     assert!(reason.contains("MODIFY `note` varchar(4)"), "{reason}");
@@ -75,7 +75,7 @@ async fn narrow_column_error_includes_alter_statement() {
     let outcomes = write(&mut sink, &batch(3, [last.clone()])).await;
     let reason = format!("{outcomes:?}");
     assert!(
-        reason.contains("`note` is utf8mb3, and a character needs utf8mb4"),
+        reason.contains("`note` uses utf8mb3, but the value contains a character that requires utf8mb4"),
         "{reason}"
     );
     database.sql("ALTER TABLE t MODIFY note varchar(3) CHARACTER SET utf8mb4");
@@ -293,7 +293,7 @@ async fn integer_column_rejects_fractions_instead_of_rounding() {
         let message = hermod_sdk::Message::new("x", payload);
         let outcomes = write(&mut sink, &batch(1 + index as u64, [message])).await;
         assert_eq!(outcome_codes(&outcomes), expected, "{value}");
-        let is_reported = format!("{outcomes:?}").contains("holds whole numbers");
+        let is_reported = format!("{outcomes:?}").contains("is an integer");
         assert_eq!(is_reported, expected == "x", "{value}: {outcomes:?}");
     }
     assert_eq!(rows(&database, "SELECT id, n FROM t"), "0|5 1|20");

@@ -44,7 +44,7 @@ async fn authenticates_with_password_token_or_nkey_and_reports_wrong_ones() {
     ] {
         let (kind, report) = probe(&server, wrong).await.unwrap_err();
         assert_eq!(kind, ErrorKind::Auth, "{report}");
-        assert!(report.contains("does not let Hermod in"), "{report}");
+        assert!(report.contains("authentication with"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
     }
     let server = NatsTestServer::start_with("authorization { token: \"s3cret\" }");
@@ -110,7 +110,7 @@ async fn authenticates_with_credentials_file() {
         .unwrap_err();
     assert_eq!(kind, ErrorKind::Auth);
     assert!(
-        report.contains("`credentials` is not what stands in a credentials file"),
+        report.contains("`credentials` is not a valid NATS credentials file"),
         "{report}"
     );
 }

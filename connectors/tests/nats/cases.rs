@@ -38,7 +38,7 @@ async fn case_n1_reports_recreated_stream_as_gap_unless_configured_to_continue()
     assert!(error.is_gap());
     let report = error.report();
     assert!(
-        report.contains("was made anew at") && report.contains("`on_loss`"),
+        report.contains("was recreated at") && report.contains("`on_loss`"),
         "{report}"
     );
     let tolerant = client.source(&name, json!({"on_loss": "continue"}));
@@ -88,7 +88,7 @@ async fn case_n3_verifies_duplicates_reported_by_server() {
     let outcomes = write(&mut *sink, &all).await;
     for reason in reasons(&outcomes) {
         assert!(
-            reason.contains("give the subject to `message_id` too"),
+            reason.contains("include the subject in `message_id`"),
             "{reason}"
         );
     }
@@ -169,7 +169,7 @@ async fn reports_messages_discarded_before_they_were_read() {
     let error = opened.err().expect("messages are missing");
     assert!(error.is_gap());
     let report = error.report();
-    let expected = format!("of stream `{name}` are gone: it keeps the last 10 messages");
+    let expected = format!("of stream `{name}` are no longer available: it retains the last 10 messages");
     assert!(report.contains(&expected), "{report}");
     let tolerant = client.source(&name, json!({"on_loss": "continue"}));
     let mut reader = NatsTestReader::open(&*tolerant, reader.position).await;

@@ -57,7 +57,7 @@ async fn spec_schema_and_check_all_warn_that_it_is_not_durable() {
         assert!(spec.title.contains("not durable"));
         assert!(spec.summary.contains("Not durable"));
         let subject = schema["properties"]["subject"]["description"].to_string();
-        assert!(subject.contains("Not durable"), "{subject}");
+        assert!(subject.contains("not durable"), "{subject}");
     }
     assert!(!source.spec.rereadable);
     assert_eq!(sink.spec.repeats, DeliveryGuarantee::AtLeastOnce);

@@ -54,7 +54,7 @@ async fn preserves_headers_but_does_not_forward_server_directives() {
     let id = message.id.to_string();
     let outcomes = write(&mut *sink, &batch([message, binary])).await;
     assert_eq!(outcomes[0], RecordOutcome::Written);
-    assert!(reasons(&outcomes)[1].contains("`bytes` is not one line of text"));
+    assert!(reasons(&outcomes)[1].contains("`bytes` is not a single line of text"));
     let stream = client.context.get_stream(&target).await.unwrap();
     let found = stream.get_raw_message(1).await.unwrap();
     assert_eq!(*found.subject, *format!("{target}.{name}.in"));
@@ -177,7 +177,7 @@ async fn reports_subject_without_stream_with_fix() {
     );
     let reason = reasons(&outcomes)[0];
     assert!(
-        reason.contains("no stream takes the subject `nowhere.orders`"),
+        reason.contains("no stream is bound to subject `nowhere.orders`"),
         "{reason}"
     );
     assert!(reason.contains("nats stream add --subjects"), "{reason}");
@@ -233,7 +233,7 @@ async fn discovers_checks_and_samples_streams_without_leaving_consumer() {
     assert_eq!((&*found.kind, found.rows), ("stream", Some(4)));
     let text = &source.check().await.unwrap()[0].text;
     assert!(
-        text.contains("keeps the last 4 messages, and throws away"),
+        text.contains("retains the last 4 messages and discards"),
         "{text}"
     );
     let sample = source.sample(found, 3).await.unwrap();

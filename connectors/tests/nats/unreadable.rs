@@ -103,7 +103,7 @@ async fn i13_unreadable_subject_or_header_produces_one_dead_letter() {
             assert_eq!(message.payload.bytes(), payload, "{retention:?}");
             let is_named = message
                 .unreadable()
-                .map(|reason| reason.contains(&format!("message {number} of the stream `{name}`")));
+                .map(|reason| reason.contains(&format!("message {number} of stream `{name}`")));
             assert_eq!(
                 is_named,
                 payload.starts_with('!').then_some(true),

@@ -29,7 +29,7 @@ async fn uses_first_writable_server() {
     let error = probe_error(&read_only_url).await;
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(
-        error.report().contains("takes no writes"),
+        error.report().contains("is read-only"),
         "{}",
         error.report()
     );
@@ -54,7 +54,7 @@ async fn uses_first_writable_server() {
     );
     let report = probe_error(&no_writable_host).await.report();
     assert!(
-        report.contains("nothing listens there") && report.contains("takes no writes"),
+        report.contains("check that the server is running") && report.contains("is read-only"),
         "{report}"
     );
 }
@@ -97,7 +97,7 @@ async fn reports_wrong_address_or_password_with_hint() {
         (
             format!("postgres://postgres@127.0.0.1:{closed}/x"),
             ErrorKind::Unavailable,
-            "nothing listens there",
+            "check that the server is running",
         ),
     ] {
         let error = probe_error(&connection).await;

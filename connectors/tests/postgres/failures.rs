@@ -161,7 +161,7 @@ async fn unusable_target_pauses_with_reason() {
         (
             "Keyless",
             json!({"create_table": false}),
-            "and upper and lower case count",
+            "but names are case-sensitive",
         ),
         ("keyless", json!({}), "42P10"),
         ("other", json!({}), "no column `id`"),

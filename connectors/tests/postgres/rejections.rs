@@ -98,7 +98,7 @@ async fn row_level_security_rejects_row_but_missing_privilege_pauses() {
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(
-        error.report().contains("give the user the rights"),
+        error.report().contains("grant the user SELECT, INSERT"),
         "{}",
         error.report()
     );
@@ -160,7 +160,7 @@ async fn i3_broken_table_pauses_without_dead_letters() {
             "CREATE FUNCTION g() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO audit VALUES (NEW.id); RETURN NEW; END $$; \
              CREATE TRIGGER audits BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION g()",
             "DROP TRIGGER audits ON t",
-            "no row goes through",
+            "no rows are being accepted",
         ),
     ];
     let run = |sql: &str| shared().psql(&format!("SET search_path = {schema}; {sql}"));

@@ -177,7 +177,7 @@ async fn truncates_target_only_if_it_has_single_source_table() {
     let outcomes = write(&mut sink, &batch(5, [truncate_event("b", "t")])).await;
     assert_eq!(outcome_codes(&outcomes), "x");
     let reason = format!("{outcomes:?}");
-    assert!(reason.contains("rows of others as well"), "{reason}");
+    assert!(reason.contains("rows from other tables"), "{reason}");
     assert_eq!(select(&rows), "2 3");
 }
 

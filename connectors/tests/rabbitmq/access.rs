@@ -52,7 +52,7 @@ async fn reports_missing_virtual_host() {
     assert_eq!(kind, ErrorKind::Auth, "{report}");
     assert!(report.contains("vhost shop not found"), "{report}");
     let (_, report) = probe(free_port(), json!({})).await.unwrap_err();
-    assert!(report.contains("nothing listens there"), "{report}");
+    assert!(report.contains("check that the server is running"), "{report}");
 }
 
 #[tokio::test]
@@ -73,12 +73,12 @@ async fn accepts_certificate_from_configured_ca() {
     let (_, report) = probe(0, json!({"url": url})).await.unwrap_err();
     assert!(report.contains("certificate is not trusted"), "{report}");
     let (_, report) = probe(port, json!({"timeout_ms": 1000})).await.unwrap_err();
-    assert!(report.contains("write `amqps://`"), "{report}");
+    assert!(report.contains("use `amqps://`"), "{report}");
     let plain = format!("amqps://127.0.0.1:{}", server.port());
     let (_, report) = probe(0, json!({"url": plain, "tls": tls}))
         .await
         .unwrap_err();
-    assert!(report.contains("write `amqp://`"), "{report}");
+    assert!(report.contains("use `amqp://`"), "{report}");
 }
 
 #[tokio::test]

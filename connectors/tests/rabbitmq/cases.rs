@@ -24,7 +24,7 @@ async fn case_q3_resumes_reading_recreated_queue() {
         let error = reader.read_batch().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable);
         let report = error.report();
-        assert!(report.contains("was ended by the server"), "{report}");
+        assert!(report.contains("was canceled by the server"), "{report}");
         client.declare(&queue, kind, &[]).await;
         client.send(&queue, numbers(2..4)).await;
         let mut reader = RabbitmqTestReader::open("rabbitmq_queue", &config, reader.position).await;
@@ -89,7 +89,7 @@ async fn memory_alarm_pauses_sink() {
     ));
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let report = error.report();
-    assert!(report.contains("its memory or disk is short"), "{report}");
+    assert!(report.contains("low on memory or disk space"), "{report}");
     write(&mut *sink, &text_batch(&["1"])).await;
 }
 

@@ -50,5 +50,5 @@ async fn cannot_read_back_from_exchange() {
     let reader = sink_factory("rabbitmq_queue", &config).read_back().await;
     let error = reader.map(drop).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Invalid);
-    assert!(error.report().contains("no `exchange`"));
+    assert!(error.report().contains("remove `exchange`"));
 }

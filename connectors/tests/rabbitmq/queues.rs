@@ -68,7 +68,7 @@ async fn newer_messages_do_not_overtake_those_held_by_lost_connection() {
         let error = RabbitmqTestReader::try_open("rabbitmq_queue", &config, None).await;
         let error = error.map(drop).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report());
-        assert!(error.report().contains("still read"), "{}", error.report());
+        assert!(error.report().contains("still has other consumers"), "{}", error.report());
         lost.close().await;
         let mut reader = RabbitmqTestReader::open("rabbitmq_queue", &config, None).await;
         assert_eq!(reader.payloads(5).await, numbers(0..5), "{kind}");
@@ -256,7 +256,7 @@ async fn case_q2_check_reports_queue_findings() {
     assert!(
         found[0]
             .1
-            .contains("is classic, and `create` asks for quorum"),
+            .contains("has type classic, but `create` specifies quorum"),
         "{found:?}"
     );
     let found = check(json!({"queue_name": stream})).await;
@@ -270,7 +270,7 @@ async fn case_q2_check_reports_queue_findings() {
         &config(server.port(), &json!({"queue_name": stream})),
     );
     let found = sink.check().await.unwrap();
-    assert!(found[0].text.contains("does not sync"), "{found:?}");
+    assert!(found[0].text.contains("does not fsync"), "{found:?}");
     let listed = sink.discover().await.unwrap();
     assert_eq!(&*listed[0].name, &*stream);
 }
@@ -287,25 +287,25 @@ async fn reports_missing_queue_or_wrong_queue_type() {
             "rabbitmq_queue",
             "queue_name",
             "missing",
-            "there is no queue `missing`",
+            "queue `missing` does not exist",
         ),
         (
             "rabbitmq_queue",
             "queue_name",
             &*stream,
-            "use the type `rabbitmq`",
+            "use the connector type `rabbitmq`",
         ),
         (
             "rabbitmq",
             "stream_name",
             "missing",
-            "there is no stream `missing`",
+            "stream `missing` does not exist",
         ),
         (
             "rabbitmq",
             "stream_name",
             &*queue,
-            "use the type `rabbitmq_queue`",
+            "use the connector type `rabbitmq_queue`",
         ),
     ] {
         let config = config(server.port(), &json!({key: name}));
@@ -320,7 +320,7 @@ async fn reports_missing_queue_or_wrong_queue_type() {
     let error = sink.write(&text_batch(&["1", "2"])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let report = error.report();
-    assert!(report.contains("there is no queue `missing`"), "{report}");
+    assert!(report.contains("queue `missing` does not exist"), "{report}");
     let error = source_factory("rabbitmq_queue", &missing).probe().await;
     assert!(error.unwrap_err().report().contains("`create`"));
 }

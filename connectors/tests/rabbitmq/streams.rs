@@ -80,17 +80,17 @@ async fn case_q4_counts_and_reports_messages_lost_to_retention() {
     let report = error.report();
     assert!(error.is_gap(), "{report}");
     assert!(
-        report.contains("were thrown away before they were read"),
+        report.contains("were discarded before they were read"),
         "{report}"
     );
-    assert!(report.contains("up to offset 9, and begins at"), "{report}");
+    assert!(report.contains("read is 9, but the stream now starts at"), "{report}");
     let tolerant = json!({"stream_name": stream, "on_loss": "continue"});
     let tolerant = config(server.port(), &tolerant);
     let mut reader = RabbitmqTestReader::open("rabbitmq", &tolerant, position).await;
     let first: u64 = reader.payloads(1).await[0].parse().unwrap();
     assert!(first > 10, "{first}");
     let warning = reader.source.report().warning.unwrap();
-    assert!(warning.contains("were thrown away"), "{warning}");
+    assert!(warning.contains("were discarded"), "{warning}");
 }
 
 #[tokio::test]
@@ -106,7 +106,7 @@ async fn detects_recreated_stream_even_if_it_is_longer() {
     let position = reader.close().await;
     client.delete(&stream).await;
     client.declare(&stream, "stream", &[]).await;
-    for (messages, expected) in [(0..2, "ends at offset 1"), (2..9, "stands another message")] {
+    for (messages, expected) in [(0..2, "ends at offset 1"), (2..9, "differs from the one that was read")] {
         client
             .send(&stream, messages.map(|n| format!("new {n}")))
             .await;
@@ -159,7 +159,7 @@ async fn sink_creates_stream_and_sample_returns_newest_messages() {
     let config = config(server.port(), &overrides);
     let factory = sink_factory("rabbitmq", &config);
     let found = factory.check().await.unwrap();
-    assert!(found[0].text.contains("does not sync"), "{found:?}");
+    assert!(found[0].text.contains("does not fsync"), "{found:?}");
     assert_eq!(found[1].weight, FindingSeverity::Note, "{found:?}");
     let mut sink = open_sink("rabbitmq", &config).await;
     write(&mut *sink, &text_batch(&["1", "2", "3"])).await;

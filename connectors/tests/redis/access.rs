@@ -109,7 +109,7 @@ async fn accepts_certificate_from_configured_ca() {
         .await
         .unwrap_err();
     assert!(
-        error.report().contains("write `rediss://`"),
+        error.report().contains("use `rediss://`"),
         "{}",
         error.report()
     );
@@ -118,7 +118,7 @@ async fn accepts_certificate_from_configured_ca() {
     wrong["addr"] = json!(plain);
     let error = sink_factory(&wrong).probe().await.unwrap_err();
     assert!(
-        error.report().contains("write `redis://`"),
+        error.report().contains("use `redis://`"),
         "{}",
         error.report()
     );
@@ -148,7 +148,7 @@ async fn reports_unreachable_server_with_hint() {
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(
-        error.report().contains("is the server running"),
+        error.report().contains("the server is running"),
         "{}",
         error.report()
     );

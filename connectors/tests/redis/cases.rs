@@ -72,14 +72,14 @@ async fn case_r6_reports_server_that_restarted_empty() {
         .read_batch()
         .await;
     let report = error.unwrap_err().report();
-    assert!(report.contains("stream `orders` is gone"), "{report}");
+    assert!(report.contains("stream `orders` disappeared"), "{report}");
     xadd(&server, "orders", "1-0", "again");
     let error = RedisTestReader::open(&strict, reader.position.clone())
         .await
         .read_batch()
         .await;
     let report = error.unwrap_err().report();
-    assert!(report.contains("was made anew"), "{report}");
+    assert!(report.contains("was recreated"), "{report}");
     let tolerant = config(&server, "orders", &json!({"on_loss": "continue"}));
     let mut reader = RedisTestReader::open(&tolerant, reader.position).await;
     assert_eq!(reader.payloads(1).await, ["again"]);

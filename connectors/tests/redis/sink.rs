@@ -69,7 +69,7 @@ async fn payload_fields_become_entry_fields() {
     for (rejections, expected) in
         rejections[1..]
             .iter()
-            .zip(["no JSON object", "no fields", "not JSON"])
+            .zip(["must be a JSON object", "no fields", "not JSON"])
     {
         assert!(
             rejections.as_ref().unwrap().contains(expected),
@@ -242,7 +242,7 @@ async fn routes_by_table_and_wrong_key_type_rejects_only_its_messages() {
         "{debug}"
     );
     assert_eq!(outcomes[2], hermod_sdk::RecordOutcome::Written, "{debug}");
-    assert!(debug.contains("says of no table"), "{debug}");
+    assert!(debug.contains("has no table"), "{debug}");
     assert_eq!(server.cli(&["XLEN", &format!("{prefix}:a")]), "2");
 }
 
@@ -258,7 +258,7 @@ async fn wrong_type_of_fixed_stream_key_needs_operator() {
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
     assert!(
-        error.report().contains("the key is no stream"),
+        error.report().contains("the key is not a stream"),
         "{}",
         error.report()
     );

@@ -104,7 +104,7 @@ async fn case_r2_check_reports_unsafe_server_settings() {
         .map(|found| (found.weight, &*found.text))
         .collect();
     assert!(
-        found[0].1.contains("removes whole streams"),
+        found[0].1.contains("may evict entire streams"),
         "case R2: {found:?}"
     );
     assert_eq!(

@@ -35,21 +35,21 @@ async fn service_errors_report_cause_and_fix() {
             "InvalidAccessKeyId",
             None,
             ErrorKind::Auth,
-            "correct `access_key`",
+            "check `access_key`",
         ),
         (
             403,
             "SignatureDoesNotMatch",
             None,
             ErrorKind::Auth,
-            "correct the secret key",
+            "check the secret key",
         ),
         (
             403,
             "RequestTimeTooSkewed",
             None,
             ErrorKind::Unavailable,
-            "this machine's clock",
+            "this host's clock",
         ),
         (
             404,
@@ -118,7 +118,7 @@ async fn unreachable_service_is_unavailable() {
     ] {
         let report = error.report();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{report}");
-        assert!(report.contains("cannot be reached"), "{report}");
+        assert!(report.contains("cannot connect to"), "{report}");
     }
 }
 

@@ -106,7 +106,7 @@ async fn non_parquet_object_stops_source_and_is_named_in_error() {
     let mut reader = S3TestReader::open(&config, None).await;
     let report = reader.read_batch(super::LIMIT).await.unwrap_err().report();
     assert!(
-        report.contains("`a.parquet` cannot be read as Parquet"),
+        report.contains("cannot read object `a.parquet` as Parquet"),
         "{report}"
     );
 }
@@ -143,7 +143,7 @@ async fn i13_an_unsupported_or_oversized_file_is_one_dead_letter() {
     server.put(&bucket, "2", &bomb);
     server.put(&bucket, "3", &parquet_file(""));
     let mut reader = S3TestReader::open(&source_config(&bucket), None).await;
-    for cause in ["`took` has the type INTERVAL", "more than 512 MiB"] {
+    for cause in ["`took` has unsupported type INTERVAL", "more than 512 MiB"] {
         let batch = reader.read_batch(super::LIMIT).await.unwrap().unwrap();
         let reason = batch[0].unreadable().unwrap();
         assert!(reason.contains(cause), "{reason}");

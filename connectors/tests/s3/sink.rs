@@ -152,7 +152,7 @@ async fn rejects_only_messages_with_invalid_object_key() {
     let rejections = write(&mut *sink, &batch_from(0, messages)).await;
     let expected = [
         None,
-        Some("is no name for an object"),
+        Some("is not a valid object key"),
         Some("no `kind`"),
         Some("no `kind`"),
         None,

@@ -118,7 +118,7 @@ async fn discovers_and_samples_objects_and_folders() {
     assert_eq!(factory.sample(&folder_dataset, 5).await.unwrap().len(), 1);
     let findings = factory.check().await.unwrap();
     assert!(
-        findings[0].text.contains("2 objects are there to be read"),
+        findings[0].text.contains("found 2 objects to read"),
         "{findings:?}"
     );
 }

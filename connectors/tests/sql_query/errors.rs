@@ -37,15 +37,15 @@ async fn reports_each_misconfiguration_on_every_database() {
             ),
             (
                 json!({"table": "t", "incremental_column": "changed"}),
-                &["no column `changed`", "`id`, `at`, `part`, `ratio`"],
+                &["column `changed` does not exist", "`id`, `at`, `part`, `ratio`"],
             ),
             (
                 json!({"table": "t", "incremental_column": "at"}),
-                &["without a value in `at`", "IS NOT NULL"],
+                &["have NULL in `at`", "IS NOT NULL"],
             ),
             (
                 json!({"table": "t", "incremental_column": "ratio"}),
-                &["put in order by `ratio`", "CAST"],
+                &["cannot order rows by `ratio`", "CAST"],
             ),
             (
                 json!({"table": "keyless"}),
@@ -53,7 +53,7 @@ async fn reports_each_misconfiguration_on_every_database() {
             ),
             (
                 json!({"table": "t", "query": "SELECT part FROM t", "key": ["part"]}),
-                &["two rows have the same `part`"],
+                &["two rows have the same value of `part`"],
             ),
             (
                 json!({"table": "t", "query": "SELECT missing FROM t", "key": ["id"]}),
@@ -61,7 +61,7 @@ async fn reports_each_misconfiguration_on_every_database() {
             ),
             (
                 json!({"table": "t", "query": "DELETE FROM t", "key": ["id"]}),
-                &["to mend it"],
+                &["to fix it"],
             ),
         ] {
             let report = first_error(&config(&url, overrides.clone())).await;
@@ -138,7 +138,7 @@ async fn check_reports_read_order_and_risks() {
     let url = database.url().replace("root@", "reader@");
     let config = config(&url, json!({"table": "t", "incremental_column": "id"}));
     let findings = factory(&config).check().await.unwrap();
-    assert_eq!(findings[0].text, "rows are read in the order of `id`");
+    assert_eq!(findings[0].text, "rows are ordered by `id`");
     let warnings = findings
         .iter()
         .filter(|one| one.weight == FindingSeverity::Warning);
@@ -148,7 +148,7 @@ async fn check_reports_read_order_and_risks() {
         "{warnings:?}"
     );
     assert!(
-        warnings[1].contains("which transactions are open"),
+        warnings[1].contains("does not report open transactions"),
         "{warnings:?}"
     );
 }

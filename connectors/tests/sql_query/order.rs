@@ -132,7 +132,7 @@ async fn does_not_skip_row_committed_after_row_with_higher_id() {
         let mut source = open(&config).await;
         // The source has seen the higher ID and is holding it back.
         let wait_for_phase = async {
-            while source.report().phase != "waits for open transactions" {
+            while source.report().phase != "waiting for open transactions" {
                 let read = timeout(Duration::from_millis(10), source.read(LIMIT)).await;
                 assert!(read.is_err(), "{read:?}");
             }
@@ -174,7 +174,7 @@ async fn once_mode_reads_table_once_and_resumes_after_interruption() {
     other["key"] = json!(["a", "b", "c"]);
     let error = try_open(&other, all[0].position.clone()).await.err();
     let report = error.expect("it is refused").report();
-    assert!(report.contains("order of `c`, `a`, `b`"), "{report}");
+    assert!(report.contains("order changed from `c`, `a`, `b`"), "{report}");
     // Once finished, the source stays finished when it is reopened.
     let position = all.last().unwrap().position.clone();
     let mut source = try_open(&config, position).await.unwrap();
@@ -248,7 +248,7 @@ async fn warns_when_incremental_column_decreases() {
         .await
         .expect("it is told");
     assert!(
-        warning.contains("`id` ends at 5, and was read up to 9"),
+        warning.contains("`id` is 5, but it was already read up to 9"),
         "{warning}"
     );
 }

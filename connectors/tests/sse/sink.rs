@@ -146,7 +146,7 @@ async fn wait_for_reader_holds_messages_until_client_connects() {
     let error = sink.write(&batch([b"1".to_vec()])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(
-        error.report().contains("nobody reads"),
+        error.report().contains("no client is reading"),
         "{}",
         error.report()
     );

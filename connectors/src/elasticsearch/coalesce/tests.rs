@@ -69,7 +69,7 @@ fn keeps_last_change_per_document() {
         [RecordOutcome::Written, rejected, RecordOutcome::Written]
     );
     assert!(
-        matches!(&outcomes[4], RecordOutcome::Rejected { reason } if reason.contains("no JSON object"))
+        matches!(&outcomes[4], RecordOutcome::Rejected { reason } if reason.contains("not a JSON object"))
     );
 }
 
@@ -116,6 +116,6 @@ fn create_mode_rejects_same_id_with_different_content() {
         [RecordOutcome::Written, RecordOutcome::Written]
     );
     assert!(
-        matches!(&outcomes[2], RecordOutcome::Rejected { reason } if reason.contains("another content"))
+        matches!(&outcomes[2], RecordOutcome::Rejected { reason } if reason.contains("different content"))
     );
 }

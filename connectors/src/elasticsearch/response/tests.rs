@@ -22,18 +22,18 @@ fn failed_item(status: u16, kind: &str, reason: &str) -> String {
 /// Bulk items as OpenSearch 2.19 returns them: status, error type, reason, and the text expected in
 /// the outcome.
 const RETRYABLE_ITEMS: &str = "
-429|rejected_execution_exception|rejected execution of coordinating operation|no more at the moment
-408|timeout_exception|timed out|no more at the moment
-503|unavailable_shards_exception|[i][0] primary shard is not active|no more at the moment
+429|rejected_execution_exception|rejected execution of coordinating operation|overloaded or temporarily unavailable
+408|timeout_exception|timed out|overloaded or temporarily unavailable
+503|unavailable_shards_exception|[i][0] primary shard is not active|overloaded or temporarily unavailable
 429|cluster_block_exception|index [i] blocked by: [TOO_MANY_REQUESTS/12/disk usage exceeded flood-stage watermark]|disk is full
 403|cluster_block_exception|index [i] blocked by: [FORBIDDEN/8/index write (api)];|blocked
-403|security_exception|no permissions|lacks a right
+403|security_exception|no permissions|lacks a required privilege
 400|illegal_argument_exception|only write ops with an op_type of create are allowed in data streams|`operation: create`
-404|index_not_found_exception|no such index [i]|makes none by itself
+404|index_not_found_exception|no such index [i]|automatic index creation is disabled
 400|index_closed_exception|closed|POST i/_open";
 
 const REJECTED_ITEMS: &str = "
-400|mapper_parsing_exception|failed to parse field [t] of type [date]|`i` refuses the document `m1`: failed to parse field [t]
+400|mapper_parsing_exception|failed to parse field [t] of type [date]|`i` rejected document `m1`: failed to parse field [t]
 400|illegal_argument_exception|Limit of total fields [1000] has been exceeded|index.mapping.total_fields.limit
 409|version_conflict_engine_exception|[m1]: version conflict, current version [9] is higher|a newer version of `m1`";
 

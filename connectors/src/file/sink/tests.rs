@@ -138,7 +138,7 @@ async fn locked_file_is_unavailable_until_released() {
     let mut first = open(&config(&path)).await;
     let error = open_error(&config(&path)).await;
     assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert!(error.to_string().contains("held"), "{error}");
+    assert!(error.to_string().contains("is locked"), "{error}");
     first.close().await.unwrap();
     open(&config(&path)).await;
 }
@@ -185,7 +185,7 @@ async fn rotates_full_file_and_deletes_oldest() {
         name.strip_prefix("out.ndjson.").unwrap()
     ));
     assert!(
-        open_error(&config).await.to_string().contains("held"),
+        open_error(&config).await.to_string().contains("is locked"),
         "the new file is locked"
     );
 }

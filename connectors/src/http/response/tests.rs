@@ -195,7 +195,7 @@ fn gone_endpoint_error_includes_remedy() {
         .unwrap();
     assert_eq!(
         gone.to_string(),
-        "It was answered with 410 Gone; the address was given up, set `url` to its successor"
+        "It returned 410 Gone; the endpoint no longer exists, so set `url` to its replacement"
     );
 }
 
@@ -206,7 +206,7 @@ fn error_quotes_message_from_server() {
         .unwrap();
     assert_eq!(
         error.to_string(),
-        "POST `http://x/` was answered with 422 Unprocessable Entity: total is missing"
+        "POST `http://x/` returned 422 Unprocessable Entity: total is missing"
     );
     let plain = |body: &'static str| {
         response(422, body)
@@ -214,7 +214,7 @@ fn error_quotes_message_from_server() {
             .unwrap()
             .to_string()
     };
-    let bare = "It was answered with 422 Unprocessable Entity";
+    let bare = "It returned 422 Unprocessable Entity";
     assert_eq!(
         plain("total is missing\r\nat line 7"),
         format!("{bare}: total is missing")

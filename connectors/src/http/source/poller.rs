@@ -167,7 +167,7 @@ impl HttpPoller {
         self.wait_for_schedule().await;
         let mut expired = None;
         loop {
-            sender.set_phase("reading records");
+            sender.set_phase("reading");
             match self.poll_once(sender).await? {
                 HttpPollEnd::Closed => return Ok(()),
                 HttpPollEnd::Changed => {
@@ -331,7 +331,7 @@ impl HttpPoller {
             )
             .await;
             delay = (2 * delay).min(RETRY_DELAY_MAX);
-            sender.set_phase("reading records");
+            sender.set_phase("reading");
         }
     }
 

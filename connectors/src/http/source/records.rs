@@ -297,7 +297,7 @@ mod tests {
         let config = json!({"data_path": "data.items"});
         let error = page(&config, r#"{"data":{"results":[1,2],"n":1},"items":[]}"#).unwrap_err();
         let text = error.report();
-        assert!(text.contains("no list at `data.items`"), "{text}");
+        assert!(text.contains("expected an array at `data.items`"), "{text}");
         assert!(
             text.contains("found: data.results (2), items (0)"),
             "{text}"
@@ -312,7 +312,7 @@ mod tests {
     fn distinguishes_invalid_json_from_truncated_json() {
         let html = page(&json!({}), "\n<!doctype html><title>Log in</title>").unwrap_err();
         assert_eq!(html.kind(), ErrorKind::Auth);
-        assert!(html.to_string().contains("page for browsers"));
+        assert!(html.to_string().contains("HTML or XML"));
         let cut = page(&json!({}), r#"[{"id":1},{"#).unwrap_err();
         assert_eq!(cut.kind(), ErrorKind::Unavailable);
         let text = page(&json!({}), "id,name").unwrap_err();

@@ -176,7 +176,7 @@ impl MongodbCollectionReader {
     /// Returns the current phase for status reports.
     pub(super) fn phase(&self) -> &'static str {
         match self.stage {
-            MongodbReadStage::Snapshot(_) => "snapshotting documents",
+            MongodbReadStage::Snapshot(_) => "snapshotting",
             MongodbReadStage::Changes(_) => "streaming changes",
         }
     }

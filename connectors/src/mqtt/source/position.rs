@@ -103,7 +103,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn held_ids_are_those_that_came_and_did_not_go(
+        fn packet_id_set_matches_model(
             steps in prop::collection::vec((any::<bool>(), prop_oneof![1..12_u16, 65_530..=65_535_u16]), 0..80)
         ) {
             let (mut held, mut known) = (PacketIdSet::default(), BTreeSet::new());

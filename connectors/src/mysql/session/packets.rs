@@ -226,6 +226,6 @@ mod tests {
         sender.send(b"\xff\xd4\x04#HY000gone").await.unwrap();
         let error = reader.receive().await.unwrap_err();
         assert_eq!(error.code(), Some(1236));
-        assert_eq!(error.to_string(), "`db:1` answers: gone (error 1236)");
+        assert_eq!(error.to_string(), "`db:1` returned an error: gone (error 1236)");
     }
 }

@@ -182,7 +182,7 @@ fn explicit_keys_override_connection_string() {
 #[test]
 fn rejects_mismatched_host_and_port_lists() {
     for text in ["host=a,b port=1,2,3", "host=a,b hostaddr=::1,::1,::1"] {
-        assert!(parse_error(text).contains("do not go together"));
+        assert!(parse_error(text).contains("do not match"));
     }
     assert_eq!(address("postgres:///d").display_name, "localhost:5432/d");
 }

@@ -131,7 +131,7 @@ mod tests {
         let response = PgErrorResponse::parse(body);
         assert_eq!(
             response.to_string(),
-            "PostgreSQL says: duplicate key (23505); try another"
+            "PostgreSQL error: duplicate key (23505); try another"
         );
     }
 }

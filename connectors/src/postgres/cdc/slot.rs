@@ -333,16 +333,16 @@ mod tests {
             ..promoted.clone()
         };
         let gaps = [
-            (None, &server, "is gone"),
+            (None, &server, "no longer exists"),
             (Some(&lost), &server, "wal_removed"),
             (Some(&invalid), &server, "idle_timeout"),
             (Some(&read), &server, "between `0/64` and `0/65`"),
-            (Some(&slot), &other, "another server"),
+            (Some(&slot), &other, "not the server that was being captured"),
             (Some(&slot), &restored, "restored from a backup"),
-            (Some(&slot), &promoted, "is no failover slot"),
+            (Some(&slot), &promoted, "is not a failover slot"),
             (Some(&slot), &lagging, "promoted at `0/63`"),
             (None, &lagging, "up to `0/64`"),
-            (Some(&slot), &unrelated, "does not come from timeline 1"),
+            (Some(&slot), &unrelated, "does not descend from the captured timeline 1"),
         ];
         for (slot, server, expected) in gaps {
             let error = check(slot, server, &stored_position()).unwrap_err();

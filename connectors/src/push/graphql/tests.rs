@@ -80,16 +80,16 @@ fn variables_may_be_absent_or_null() {
 fn invalid_graphql_request_is_rejected_with_reason() {
     let source = open(&json!({"path": "orders"}));
     for (body, reason) in [
-        ("", "body is not JSON (line 1, column 0)"),
+        ("", "body is not valid JSON (line 1, column 0)"),
         (
             "{\"query\": sentinel",
-            "body is not JSON (line 1, column 11)",
+            "body is not valid JSON (line 1, column 11)",
         ),
         ("[]", "body is not a JSON object"),
         ("\"sentinel\"", "body is not a JSON object"),
         ("{}", "`query` is missing"),
-        (r#"{"query": 7}"#, "`query` is not a text"),
-        (r#"{"query": null}"#, "`query` is not a text"),
+        (r#"{"query": 7}"#, "`query` is not a string"),
+        (r#"{"query": null}"#, "`query` is not a string"),
         (r#"{"query": " "}"#, "`query` is empty"),
         (
             r#"{"query": "{a}", "variables": ["sentinel"]}"#,

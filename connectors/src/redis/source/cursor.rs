@@ -142,7 +142,7 @@ mod tests {
             .detect_loss(Some(&stream_info(1, "5-0", 5, "0-0")))
             .unwrap();
         assert!(
-            lost.starts_with("2 entries of stream `s` behind `2-0`"),
+            lost.starts_with("2 entries of stream `s` after `2-0`"),
             "{lost}"
         );
         assert_eq!(
@@ -175,7 +175,7 @@ mod tests {
             .detect_loss(Some(&stream_info(2, "3-0", 2, "0-0")))
             .unwrap();
         assert!(
-            lost.contains("made anew") && lost.contains("`700-0`"),
+            lost.contains("recreated") && lost.contains("`700-0`"),
             "{lost}"
         );
         assert_eq!((cursor.id, cursor.number), (RedisEntryId::ZERO, Some(0)));

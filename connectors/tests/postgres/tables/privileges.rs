@@ -104,7 +104,7 @@ async fn missing_privilege_pauses_sink_with_grant_statement() {
     let add_column = format!(r#"ALTER TABLE "{schema}"."t" ADD COLUMN "note" text"#);
     assert_eq!(
         error.mend(),
-        Some(&*format!("run as its owner: {add_column}"))
+        Some(&*format!("run as the table's owner: {add_column}"))
     );
     shared().psql(&add_column);
     // A `COPY` that the server denies at the start is clearly a privilege error, not a bad row.

@@ -20,8 +20,8 @@ async fn each_detected_setting_names_its_override_key() {
     let finding = first_finding(csv, RecordFormat::Csv).await;
     assert_eq!(
         finding,
-        "windows-1252 (`encoding`), fields between semicolons (`delimiter`), \
-         numbers with a decimal comma (`decimal_comma`), column names in line 3 (`header_line`)"
+        "windows-1252 (`encoding`), fields separated by semicolons (`delimiter`), \
+         numbers with a decimal comma (`decimal_comma`), header on line 3 (`header_line`)"
     );
     let schema: Value = schemars::schema_for!(LocalFilesConfig).into();
     for key in finding.split('`').skip(1).step_by(2) {
@@ -33,12 +33,12 @@ async fn each_detected_setting_names_its_override_key() {
 async fn reports_csv_file_configured_as_json() {
     let finding = first_finding(b"id;name\n1;Ann\n", RecordFormat::Ndjson).await;
     assert!(
-        finding.contains("no JSON") && finding.ends_with("(`format`)"),
+        finding.contains("not valid JSON") && finding.ends_with("(`format`)"),
         "{finding}"
     );
     let finding = first_finding(b"\n{\"id\": 1}\n{\"id\": 2}\n", RecordFormat::Ndjson).await;
     assert!(
-        finding.ends_with("a value a line (`json_layout`)"),
+        finding.ends_with("one value per line (`json_layout`)"),
         "{finding}"
     );
 }

@@ -261,7 +261,7 @@ pub(super) fn read_error(bytes: &[u8], config: LocalFilesConfig) -> String {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
     #[test]
-    fn a_table_is_the_same_however_it_is_saved(
+    fn csv_parses_identically_in_every_dialect_and_encoding(
         rows in table(), spelling in saved_format(), restart in 0..30_usize,
     ) {
         let bytes = spelling.write(&rows);
@@ -292,7 +292,7 @@ proptest! {
     }
 
     #[test]
-    fn json_is_the_same_however_it_is_saved(
+    fn json_parses_identically_in_every_layout_and_encoding(
         values in prop::collection::vec((0..1000_u32, "[a-zé\"{}\\[\\],\\\\]{0,9}"), 1..9),
         layout in 0..6_usize,
         encoding in select(vec!["utf-8", "utf-8 with a mark", "utf-16le with a mark", "utf-16be with a mark"]),
@@ -399,10 +399,10 @@ fn ambiguous_file_is_rejected_with_key_to_set() {
     assert_eq!(read(both, explicit).unwrap(), [r#"{"a,b":"1,2","c":"3"}"#]);
     let title = b"Informe, enero\nFecha;Importe\n1/1;1,50\n2/1;2,50\n";
     let message = read_error(title, once(RecordFormat::Csv));
-    assert!(message.contains("by `;`; set `delimiter`"), "{message}");
+    assert!(message.contains("separated by `;`; set `delimiter`"), "{message}");
     let message = read_error(b"a~b~c\n1~2~3\n", once(RecordFormat::Csv));
     assert!(
-        message.contains("3 fields by `~`; set `delimiter`"),
+        message.contains("3 fields with `~`; set `delimiter`"),
         "{message}"
     );
     assert_eq!(csv("time\n10:15\n").len(), 1);
@@ -448,7 +448,7 @@ fn non_csv_content_is_rejected_with_detected_format() {
     for (text, cause) in [
         (
             "<html><table><tr><td>id</td></tr></table></html>",
-            "an HTML page",
+            "is HTML",
         ),
         ("<?xml version=\"1.0\"?>\n<Workbook/>\n", "XML"),
         (
@@ -457,10 +457,10 @@ fn non_csv_content_is_rejected_with_detected_format() {
         ),
         (
             "List\n\n------------\n|id|name|\n------------\n|1 |x   |\n",
-            "for printing",
+            "formatted text table",
         ),
-        ("a,b\r1,2\r3,4\n5,6\n", "line 1: ends with CR"),
-        ("a,b\n1,2\n3,4\r5,6\r", "line 3: ends with CR"),
+        ("a,b\r1,2\r3,4\n5,6\n", "line 1: mixed CR and LF"),
+        ("a,b\n1,2\n3,4\r5,6\r", "line 3: mixed CR and LF"),
     ] {
         let message = read_error(text.as_bytes(), once(RecordFormat::Csv));
         assert!(message.contains(cause), "{text}: {message}");
@@ -469,7 +469,7 @@ fn non_csv_content_is_rejected_with_detected_format() {
     assert_eq!(quoted, [r#"{"a":"x\ry","b":"2"}"#]);
     let binary: Vec<u8> = (0..=255).cycle().take(4096).collect();
     for format in [RecordFormat::Csv, RecordFormat::Ndjson] {
-        assert!(read_error(&binary, once(format)).contains("no text"));
+        assert!(read_error(&binary, once(format)).contains("not text"));
     }
     let (_directory, path) = temp_file(&binary);
     let mut file = SingleFileReader::open(&path, once(RecordFormat::Raw));
@@ -485,7 +485,7 @@ fn invalid_multiline_json_is_rejected_with_line_number() {
     for (text, cause) in [
         ("[\n {\"a\":1},\n {\"a\":NaN}\n]\n", "line 3: `{\"a\":NaN}`"),
         ("[{\"a\":NaN},\n{\"a\":2}]\n", "line 1"),
-        ("{\n \"a\": 1,\n}\n", "line 3: `}` is no JSON: a comma"),
+        ("{\n \"a\": 1,\n}\n", "line 3: `}`: invalid JSON: trailing comma"),
     ] {
         let message = ndjson(text).unwrap_err().to_string();
         assert!(message.contains(cause), "{text}: {message}");

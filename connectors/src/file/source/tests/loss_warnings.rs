@@ -54,7 +54,7 @@ fn i6_warns_when_file_is_truncated_without_copy() {
             }
             assert!(fixture.texts().is_empty());
         });
-        assert_one_warning(&logged, &["emptied", "app.log", "offset=4"]);
+        assert_one_warning(&logged, &["truncated", "app.log", "offset=4"]);
         let logged = warnings(|| assert!(fixture.texts().is_empty()));
         assert!(logged.is_empty(), "it is said once: {logged:?}");
     }
@@ -71,14 +71,14 @@ fn i6_warns_when_file_disappears() {
         fixture.restart();
         assert_eq!(fixture.texts(), ["3"]);
     });
-    assert_one_warning(&logged, &["gone", "app.log", "offset=2"]);
+    assert_one_warning(&logged, &["was removed, truncated or rewritten", "app.log", "offset=2"]);
     fs::remove_file(fixture.path("app.log")).unwrap();
     let logged = warnings(|| {
         for _ in 0..3 {
             assert!(fixture.texts().is_empty());
         }
     });
-    assert_one_warning(&logged, &["removed", "app.log"]);
+    assert_one_warning(&logged, &["removed; waiting", "app.log"]);
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn i6_warns_when_record_is_skipped() {
     let logged = warnings(|| assert_eq!(fixture.texts(), ["1", "2"]));
     assert_one_warning(
         &logged,
-        &["too long", "app.log", "offset=2", "bytes=1500001"],
+        &["oversized", "app.log", "offset=2", "bytes=1500001"],
     );
 }
 

@@ -72,7 +72,7 @@ fn keeps_last_change_per_document() {
     let outcomes = folded.outcomes(&[rejected, RecordOutcome::Written]);
     assert_eq!(
         reason(&outcomes[0]),
-        "a later change of the same document was refused"
+        "a later change to the same document was rejected"
     );
     assert_eq!(reason(&outcomes[4]), "no");
     assert_eq!([&outcomes[1], &outcomes[3]], [&RecordOutcome::Written; 2]);
@@ -146,7 +146,7 @@ fn insert_mode_derives_ids_from_log_position() {
     );
     let payload = target(&json!({"operation": "insert"}));
     let outcomes = FoldedMongodbBatch::new(&payload, &batch).outcomes(&[RecordOutcome::Written]);
-    assert!(reason(&outcomes[1]).contains("a delete is no document to add"));
+    assert!(reason(&outcomes[1]).contains("a delete has no document to insert"));
 }
 
 #[test]
@@ -156,10 +156,10 @@ fn invalid_document_is_rejected_individually_with_reason() {
     for (target, text, expected_text) in [
         (&ids, r#"{"id":"5e56"}"#, "24 hexadecimal digits"),
         (&ids, r#"{"id":"5e56aabbccddeeff00112233"}"#, ""),
-        (&numbers, r#"{"id":"x"}"#, "a whole number"),
+        (&numbers, r#"{"id":"x"}"#, "an integer"),
         (&numbers, r#"{"id":7}"#, ""),
-        (&numbers, r#"{"id":7,"$set":1}"#, "`$set` begins with `$`"),
-        (&numbers, r#"{"id":7,"a":1,"a":2}"#, "stands twice"),
+        (&numbers, r#"{"id":7,"$set":1}"#, "`$set` starts with `$`"),
+        (&numbers, r#"{"id":7,"a":1,"a":2}"#, "is duplicated"),
         (&target(&json!({})), "[1]", "document: text"),
         (&target(&json!({"document": "text"})), "[1]", ""),
     ] {

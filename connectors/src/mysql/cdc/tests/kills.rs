@@ -57,13 +57,13 @@ struct SweepRun {
 fn phase(binlog_position: &MysqlCdcPosition) -> &'static str {
     let snapshot = binlog_position.copy.as_ref();
     match snapshot {
-        Some(snapshot) if !snapshot.keyless => "begins",
-        Some(snapshot) if snapshot.only.is_some() => "copies one table",
-        Some(snapshot) if snapshot.table.is_none() => "hands over to the log",
-        Some(_) => "copies all tables",
-        None if binlog_position.ahead.is_some() => "catches up",
+        Some(snapshot) if !snapshot.keyless => "starting",
+        Some(snapshot) if snapshot.only.is_some() => "snapshotting one table",
+        Some(snapshot) if snapshot.table.is_none() => "switching to the binlog",
+        Some(_) => "snapshotting all tables",
+        None if binlog_position.ahead.is_some() => "catching up",
         None if binlog_position.events + binlog_position.rows > 0 => "inside a transaction",
-        None => "reads changes",
+        None => "streaming changes",
     }
 }
 
@@ -295,5 +295,5 @@ async fn sink_matches_tables_after_any_interruption() {
             *phases.entry(phase).or_default() += count;
         }
     }
-    println!("seeds {seeds:?}; interrupted while the capture {phases:?}");
+    println!("seeds {seeds:?}; interruptions by phase: {phases:?}");
 }

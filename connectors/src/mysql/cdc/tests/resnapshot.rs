@@ -275,7 +275,7 @@ async fn warns_about_dropped_and_renamed_tables() {
     server.sql(&format!("USE {db}; DROP TABLE u"));
     wait_for_warning(server, &db, &mut reader, &format!("`{db}.u` was dropped")).await;
     server.sql(&format!("USE {db}; ALTER TABLE t RENAME {other}.t"));
-    let renamed_warning = format!("`{db}.t` is now `{other}.t`, which is not captured");
+    let renamed_warning = format!("`{db}.t` was renamed to `{other}.t`, which is not captured");
     wait_for_warning(server, &db, &mut reader, &renamed_warning).await;
     server.sql(&format!("RENAME TABLE {other}.old TO {db}.new"));
     let rows = read_until(&mut reader, r#"{"id":6}"#).await;

@@ -351,7 +351,7 @@ async fn rows_prepared_before_snapshot_are_not_lost() {
     let rows = snapshot_with_prepared_xa(&server, change, is_waiting, 2).await;
     assert_eq!(rows, [r#"{"id":1,"v":7}"#, r#"{"id":2,"v":8}"#]);
     let is_snapshotting =
-        |reader: &CdcReader| reader.source.report().phase == "copies tables without a key";
+        |reader: &CdcReader| reader.source.report().phase == "snapshotting tables without a key";
     let rows = snapshot_with_prepared_xa(
         &server,
         ("k", "INSERT INTO k VALUES (9)"),

@@ -57,7 +57,7 @@ async fn dropped_publication_is_a_gap_and_is_not_silently_recreated() {
     ));
     for _ in 0..2 {
         let error = expect_gap(&fixture, &position).await;
-        let expected = format!("there is no publication `{name}`");
+        let expected = format!("the publication `{name}` does not exist");
         assert!(error.to_string().contains(&expected), "{error}");
         assert!(error.mend().unwrap().contains("`when_needed`"));
     }
@@ -137,7 +137,7 @@ async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
         .await
         .to_string();
     let read = format!(
-        "before it had all that was captured up to `{}`",
+        "but changes were captured up to `{}`",
         decode_position(&late).lsn
     );
     assert!(error.contains(&read), "{error}");
@@ -146,7 +146,7 @@ async fn promoted_standby_missing_read_changes_reports_gap_with_lsn() {
     let error = expect_gap(&CdcFixture::attach(&server, &name, &config), &early)
         .await
         .to_string();
-    assert!(error.contains("is no failover slot"), "{error}");
+    assert!(error.contains("is not a failover slot"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -98,7 +98,7 @@ async fn warns_about_ddl_that_is_not_replicated() {
     wait_for_warning(&source, "UNLOGGED");
     // Neither a new partition nor a TRUNCATE of the whole table triggers that warning.
     let warning = source.report().warning.unwrap();
-    assert!(!warning.contains("sends no changes"), "{warning}");
+    assert!(!warning.contains("produces no change events"), "{warning}");
     let findings = PostgresCdcSource::check(&fixture.config).await.unwrap();
     assert!(findings.iter().any(|it| it.text.contains("UNLOGGED")));
     for (statement, warning) in [
@@ -107,7 +107,7 @@ async fn warns_about_ddl_that_is_not_replicated() {
             "attached",
         ),
         ("TRUNCATE a", "truncated"),
-        ("ALTER TABLE t ADD v int DEFAULT 1", "other columns"),
+        ("ALTER TABLE t ADD v int DEFAULT 1", "columns or key altered"),
         (
             "ALTER TABLE t DETACH PARTITION b; ALTER TABLE t ATTACH PARTITION b DEFAULT",
             "attached",
@@ -171,7 +171,7 @@ async fn i11_warns_when_table_cannot_be_removed_from_publication() {
         "BEGIN; LOCK TABLE ONLY {table} IN SHARE UPDATE EXCLUSIVE MODE; PREPARE TRANSACTION 'lock'"
     ));
     fixture.run("ALTER TABLE a REPLICA IDENTITY DEFAULT");
-    wait_for_warning(&source, "cannot be checked");
+    wait_for_warning(&source, "cannot check the tables");
     server.psql("ROLLBACK PREPARED 'lock'");
     let published = || server.psql("SELECT count(*) FROM pg_publication_rel");
     wait_until(TIMEOUT, || published() == "1", published);

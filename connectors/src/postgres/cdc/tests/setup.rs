@@ -180,7 +180,7 @@ async fn slot_exceeding_retained_wal_limit_is_dropped() {
             ),
         }
     };
-    assert!(error.to_string().contains("is gone"), "{error}");
+    assert!(error.to_string().contains("no longer exists"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -335,7 +335,7 @@ async fn rejects_server_older_than_14_and_reports_its_version() {
     server_thread.join().unwrap();
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Auth);
     let expected =
-        format!("`127.0.0.1:{port}` runs PostgreSQL 13; change capture needs 14 or later");
+        format!("`127.0.0.1:{port}` runs PostgreSQL 13, but CDC requires version 14 or later");
     assert!(error.to_string().contains(&expected), "{error}");
 }
 

@@ -48,12 +48,12 @@ async fn snapshot_progress_is_reported_until_it_ends() {
     );
     // The total is estimated from the pages read so far.
     assert!((90_000..110_000).contains(&progress.rows), "{progress:?}");
-    assert_eq!(&*report.phase, "copies tables");
+    assert_eq!(&*report.phase, "snapshotting");
     read(&mut source, 80_000).await;
     fixture.run("INSERT INTO u VALUES (1)");
     read(&mut source, 1).await;
     let report = source.report();
-    assert_eq!((report.snapshot, &*report.phase), (None, "reads changes"));
+    assert_eq!((report.snapshot, &*report.phase), (None, "streaming changes"));
     source.close().await.unwrap();
 }
 
@@ -276,7 +276,7 @@ async fn rewrite_of_keyless_table_stops_snapshot() {
         }
     };
     assert!(error.is_gap(), "{}", error.report());
-    assert!(error.to_string().contains("which has no key"), "{error}");
+    assert!(error.to_string().contains("has no key and was truncated"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -238,14 +238,14 @@ async fn dropped_slot_is_reported_as_gap() {
         .err()
         .expect("a gap");
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Corrupt);
-    assert!(error.to_string().contains("is gone"), "{error}");
+    assert!(error.to_string().contains("no longer exists"), "{error}");
     // PG14: a recreated slot starts later, so the changes in between are still missing.
     fixture.run(&format!(
         "SELECT pg_create_logical_replication_slot('{name}', 'pgoutput')"
     ));
     let error = fixture.open(Some(position)).await.err().expect("a gap");
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Corrupt);
-    assert!(error.to_string().contains("made it anew"), "{error}");
+    assert!(error.to_string().contains("or recreated"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

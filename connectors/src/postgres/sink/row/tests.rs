@@ -155,7 +155,7 @@ fn distinguishes_missing_field_from_null() {
     assert!(
         rejection
             .unwrap()
-            .contains("an update without a value for the key `id`")
+            .contains("an update with no value for key column `id`")
     );
 }
 
