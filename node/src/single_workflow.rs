@@ -172,7 +172,7 @@ fn report_end(workflow: &Workflow, ended: WorkflowOutcome) -> Option<CommandErro
     let id = workflow.id();
     match ended {
         WorkflowOutcome::Completed => {
-            tracing::info!(workflow = %id, "workflow has come to its end; all messages were delivered");
+            tracing::info!(workflow = %id, "workflow completed; all messages were delivered");
             None
         }
         WorkflowOutcome::Stopped => {
@@ -197,7 +197,7 @@ impl SingleWorkflowNode {
             drained = self.workflow.drain(node::delivery_time(self.drain_timeout)) => {
                 let undelivered = drained.undelivered;
                 if undelivered > 0 {
-                    tracing::warn!(undelivered, "not everything was delivered in time; the remaining messages are kept for the next start");
+                    tracing::warn!(undelivered, "timed out delivering messages; the remaining messages are kept for the next start");
                 } else {
                     tracing::info!(undelivered, "all in-flight messages were delivered");
                 }

@@ -200,7 +200,7 @@ mod tests {
         }
         let outlook = cluster.outlook();
         assert!(
-            outlook.starts_with("Quorum lost: this node reaches 1 of 3 voters"),
+            outlook.starts_with("Quorum lost: this node can reach 1 of 3 voters"),
             "{outlook}"
         );
         assert!(cluster.advice().unwrap().contains("hermod cluster recover"));
@@ -211,12 +211,12 @@ mod tests {
     #[test]
     fn reports_fault_tolerance_and_advises_against_even_voter_count() {
         for (voters, survives, outlook, has_advice) in [
-            (0, 0, "the database's affair", false),
-            (1, 0, "Survives no loss", false),
-            (2, 0, "Survives no further loss", true),
-            (3, 1, "Survives 1 more loss of 3 voters.", false),
-            (4, 1, "Survives 1 more loss of 4 voters.", true),
-            (5, 2, "Survives 2 more losses of 5 voters.", false),
+            (0, 0, "depends on that database", false),
+            (1, 0, "No fault tolerance", false),
+            (2, 0, "No remaining fault tolerance", true),
+            (3, 1, "Tolerates 1 more failure among 3 voters.", false),
+            (4, 1, "Tolerates 1 more failure among 4 voters.", true),
+            (5, 2, "Tolerates 2 more failures among 5 voters.", false),
         ] {
             let cluster = cluster(voters, 0, survives);
             assert!(cluster.outlook().contains(outlook), "{}", cluster.outlook());

@@ -179,18 +179,21 @@ async fn load_errors_name_the_unusable_file() {
     let (cert, key) = (files.path("cert.pem"), files.path("key.pem"));
 
     let text = load_error(TlsFiles::new(files.path("none.pem"), &key));
-    assert!(text.contains("none.pem` cannot be read"), "{text}");
+    assert!(
+        text.contains("cannot read `") && text.contains("none.pem`: "),
+        "{text}"
+    );
     let text = load_error(TlsFiles::new(&key, &key));
-    assert!(text.contains("key.pem` holds no certificate"), "{text}");
+    assert!(text.contains("key.pem` contains no certificate"), "{text}");
     let text = load_error(TlsFiles::new(&cert, &cert));
-    assert!(text.contains("cert.pem` holds no private key"), "{text}");
+    assert!(text.contains("cert.pem` contains no unencrypted private key"), "{text}");
 
     let other = TestCertificateFiles::new(&authority.issue("localhost"));
     let text = load_error(TlsFiles::new(&cert, other.path("key.pem")));
-    assert!(text.contains("do not belong together"), "{text}");
+    assert!(text.contains("does not match the private key"), "{text}");
     let mut with_client_ca = files.tls_files();
     fs::write(files.path("clients.pem"), "nothing").unwrap();
     with_client_ca.client_authority = Some(files.path("clients.pem"));
     let text = load_error(with_client_ca);
-    assert!(text.contains("clients.pem` holds no certificate"), "{text}");
+    assert!(text.contains("clients.pem` contains no certificate"), "{text}");
 }

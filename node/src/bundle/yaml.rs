@@ -288,7 +288,7 @@ mod tests {
         let aliased = format!("a: &a {half}\nb: &b {}", half.replace("[]", "[*a]"));
         for (text, line) in [(deeper, 1), (aliased, 2)] {
             let error = parse(&text).unwrap_err();
-            let expected = (Some(line), "more than 128 levels within each other");
+            let expected = (Some(line), "nested more than 128 levels deep");
             assert_eq!((error.line, &*error.message), expected);
         }
     }

@@ -193,7 +193,7 @@ fn print_details(connector: &ConnectorListing) {
         connector.side, spec.kind, spec.title
     ));
     output::line(format!(
-        "{}\n{}\n\nKeys of `config`:",
+        "{}\n{}\n\n`config` keys:",
         spec.summary,
         connector.guarantees_and_verification()
     ));

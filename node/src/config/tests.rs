@@ -70,12 +70,12 @@ fn unknown_keys_and_invalid_files_are_reported_with_line() {
     assert_eq!(errors.details.len(), 2, "{errors:?}");
     assert!(errors.details.iter().any(|f| {
         f.text
-            .starts_with("h.toml:2: unknown key `prot`; did you mean `port`?; known are ")
+            .starts_with("h.toml:2: unknown key `prot`; did you mean `port`?; valid keys are ")
     }));
     let mut errors = ConfigErrors::default();
     file::parse("h.toml", "port = 1\nlisten = \n", &mut errors);
     assert!(
-        errors.details[0].text.starts_with("h.toml:2: is not TOML"),
+        errors.details[0].text.starts_with("h.toml:2: invalid TOML"),
         "{errors:?}"
     );
     assert_eq!(errors.details[0].value["pointer"], "");
@@ -220,11 +220,11 @@ fn db_config_errors_are_reported_with_line() {
     for (text, expected) in [
         (
             "type: sqlite\ncon: x",
-            "db_config.yaml:2: unknown member `con`",
+            "db_config.yaml:2: unknown field `con`",
         ),
         (
             "type: sqlite\nconn: 5",
-            "db_config.yaml:2: `conn` must be text",
+            "db_config.yaml:2: `conn` must be a string",
         ),
         ("- sqlite", "db_config.yaml:1: must be a mapping"),
         ("type: [", "db_config.yaml:"),

@@ -266,7 +266,7 @@ mod tests {
         let unknown = classify(&[("HERMOD_DATADIR", "x"), ("HERMOD_PROT", "1")]).unknown;
         assert_eq!(
             unknown[0].to_string(),
-            "`HERMOD_DATADIR` is not a key; did you mean `HERMOD_DATA_DIR`?"
+            "`HERMOD_DATADIR` is not a configuration key; did you mean `HERMOD_DATA_DIR`?"
         );
         assert!(unknown[0].resembles_location_key() && !unknown[1].resembles_location_key());
         let unknown = classify(&[

@@ -9,7 +9,15 @@ use serde::{Deserialize, Serialize};
 const CHARS_MAX: usize = 200;
 
 /// Phrases that precede a status or error code, which is preserved rather than masked as a number.
-const CODE_PREFIXES: [&str; 3] = ["answered with ", "result is ", "SQLSTATE "];
+const CODE_PREFIXES: [&str; 6] = [
+    "returned ",
+    "unexpected status ",
+    "result for this message is ",
+    "SQLSTATE ",
+    // Wording in dead letters stored by earlier releases.
+    "answered with ",
+    "result is ",
+];
 
 /// Maximum number of groups in a response. Beyond it, the response is marked incomplete (I9).
 const GROUPS_MAX: usize = 200;
@@ -192,9 +200,12 @@ mod tests {
     #[test]
     fn preserves_status_and_error_codes() {
         for reason in [
+            "POST returned 422 Unprocessable Entity",
+            "GET returned unexpected status 304 Not Modified",
+            "the result for this message is 409 Conflict",
             "POST was answered with 422 Unprocessable Entity",
             "the message's own result is 409 Conflict",
-            "a value is not valid (column `total`, SQLSTATE 22P02)",
+            "a value is invalid (column `total`, SQLSTATE 22P02)",
         ] {
             assert_eq!(normalize_reason(reason), reason);
         }

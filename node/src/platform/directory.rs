@@ -112,7 +112,7 @@ fn log_finding(finding: &FileFinding) {
             let code = ErrorCode::Document.text();
             tracing::error!(
                 code, %file, line, pointer,
-                "a document is not valid and is left out: {}", finding.message
+                "skipping invalid document: {}", finding.message
             );
         }
         FileFindingSeverity::Warning => tracing::warn!(%file, line, pointer, "{}", finding.message),

@@ -332,7 +332,7 @@ impl DocumentProvisioner<'_> {
             workflow = self.id,
             file = self.file,
             version,
-            "workflow is in the store"
+            "workflow provisioned"
         );
         Ok(())
     }

@@ -75,7 +75,7 @@ pub(super) enum UnassignedReason {
     #[error("waiting for worker `{worker}` to start it")]
     AwaitingWorker { worker: String },
     #[error(
-        "it is assigned to a node, but its source or a sink has not answered yet; retrying until it does"
+        "it is assigned to a node, but its source or a sink has not responded yet; retrying until it does"
     )]
     AwaitingConnectors,
 }
@@ -88,7 +88,7 @@ impl fmt::Display for LastHeartbeat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             None => f.write_str("is stopped"),
-            Some(ago) => write!(f, "was last heard of {ago} ago"),
+            Some(ago) => write!(f, "was last seen {ago} ago"),
         }
     }
 }

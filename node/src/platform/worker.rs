@@ -328,7 +328,7 @@ impl WorkflowWorker {
                 tracing::warn!(
                     workflow = id,
                     undelivered,
-                    "not everything was delivered in time; the remaining messages are kept"
+                    "timed out delivering messages; the remaining messages are kept"
                 );
             }
             view.remove(&running.workflow);
@@ -483,7 +483,7 @@ impl WorkflowWorker {
                 "workflow failed"
             );
         } else {
-            tracing::info!(workflow = id, "workflow has come to its end");
+            tracing::info!(workflow = id, "workflow completed");
         }
         let inactive = InactiveStatus {
             state,

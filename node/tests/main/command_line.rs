@@ -45,7 +45,7 @@ sinks: []
         "bad.yaml:6: /workflow/nodes/1/ref_id: ",
         "broken.json:",
         "good.json: workflow `orders` is valid",
-        "missing.yaml: cannot be read: ",
+        "missing.yaml: cannot read the file: ",
     ] {
         assert!(
             lines.lines().any(|line| line.starts_with(start)),
@@ -113,7 +113,7 @@ fn accepts_go_hermod_export_and_warns_about_dropped_keys() {
         assert!(pointers.contains(&pointer), "{pointer} in {pointers:?}");
     }
     assert!(
-        report.to_string().contains("anybody who reaches it"),
+        report.to_string().contains("anyone who can reach it"),
         "an open webhook is named"
     );
 
@@ -258,7 +258,7 @@ fn startup_failure_is_one_json_line_when_log_format_is_json() {
             (&line["level"], &line["code"]),
             (&json!("ERROR"), &json!("HMD-0001"))
         );
-        assert_eq!(line["message"], "configuration is not valid");
+        assert_eq!(line["message"], "invalid configuration");
         assert_eq!(line["pointer"], "/port");
         assert!(
             line["hint"].is_string() && line["timestamp"].is_string(),
@@ -335,8 +335,8 @@ fn connectors_are_listed_with_schema_and_example() {
     let errors = text(&output.stderr);
     assert_eq!(output.status.code(), Some(2));
     assert!(
-        errors.contains("`webhook` may be meant")
-            && errors.contains("to do: `hermod connectors` lists all"),
+        errors.contains("did you mean `webhook`?")
+            && errors.contains("hint: `hermod connectors` lists all"),
         "{errors}"
     );
     for arguments in [
@@ -518,5 +518,5 @@ fn build_ui_flag_is_rejected_for_non_node_commands() {
     let directory = tempfile::tempdir().unwrap();
     let output = run(directory.path(), &["--build-ui", "connectors"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(text(&output.stderr).contains("`--build-ui` is for a node"));
+    assert!(text(&output.stderr).contains("`--build-ui` applies only when running a node"));
 }

@@ -163,7 +163,7 @@ fn i6_repaired_log_delivers_intact_records() {
     );
     let again = run(directory, &repair);
     assert_eq!(again.status.code(), Some(2));
-    assert!(text(&again.stderr).contains("exists already"));
+    assert!(text(&again.stderr).contains("already exists"));
 
     let verify_copy = ["wal", "verify", "--output", "json", "--dir", copy_path];
     assert_eq!(run_json(directory, &verify_copy)["streams"][0]["lost"], 1);
@@ -199,14 +199,14 @@ fn i6_corrupt_header_copy_is_reported_and_node_uses_second_copy() {
     assert_eq!(verified["healthy"], false);
     let damage = json!([{
         "segment": 1, "offset": 24, "bytes": 1, "part": "header copy", "lost": [],
-        "text": "segment 1: header copy at offset 24, 1 bytes; the other copy was read; no record is lost",
+        "text": "segment 1: header copy at offset 24, 1 bytes; the redundant copy was used; no records were lost",
     }]);
     assert_eq!(verified["damage"], damage);
     assert!(text(&output.stderr).contains("HMD-0012"));
 
     let node = NodeProcess::run(directory, "w.json");
     let logged =
-        node.wait_for_log("a segment's header was read from its other copy; nothing is lost");
+        node.wait_for_log("a segment header was recovered from its second copy; no data was lost");
     assert_eq!(
         (&logged["segment"], &logged["offset"]),
         (&json!(1), &json!(24))

@@ -52,7 +52,7 @@ fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
         }
         database.sql("ALTER TABLE orders DROP CONSTRAINT small");
         let node = start();
-        node.wait_for_log("dead letters go first");
+        node.wait_for_log("replayed dead letters ahead of new messages");
         assert_eq!(post(node.address, "orders", br#"{"total": 9}"#).status, 200);
         wait_for("all orders", || {
             (database.sql("SELECT count(*) FROM orders") == "4").then_some(())

@@ -116,7 +116,7 @@ fn delivers_webhook_message_to_file() {
         assert!(metrics.contains(name), "{name} in {metrics}");
     }
     // A key must appear only once per log line, because a parser would keep only the last value.
-    let started = node.wait_for_log("workflow runs");
+    let started = node.wait_for_log("workflow running");
     assert_eq!(
         (&started["level"], &started["acknowledge"]),
         (&json!("INFO"), &json!("durable"))

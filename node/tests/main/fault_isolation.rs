@@ -136,8 +136,8 @@ mod scripts {
             assert_eq!(post(node.address, "in", b"{}").status, 200);
         }
         // All requests completed before the script reached its time limit.
-        assert!(!node.stderr().contains("became a dead letter"));
-        node.wait_for_log("message became a dead letter");
+        assert!(!node.stderr().contains("sent to the dead-letter queue"));
+        node.wait_for_log("message sent to the dead-letter queue");
     }
 
     #[test]

@@ -92,8 +92,8 @@ fn unsupported_parts_are_reported_with_line_and_exit_code() {
     let stderr = text(&imported.stderr);
     assert_eq!(imported.status.code(), Some(1), "{stderr}");
     for part in [
-        "/workflow/nodes/1: `wasm` has no equal",
-        "/sinks/0/type: there is no sink of type `telegram`",
+        "/workflow/nodes/1: `wasm` has no equivalent",
+        "/sinks/0/type: unknown sink type `telegram`",
     ] {
         let line = stderr.lines().find(|line| line.contains(part));
         let line = line.unwrap_or_else(|| panic!("{part}: {stderr}"));

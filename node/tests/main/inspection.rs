@@ -40,7 +40,7 @@ fn i10_live_tap_redacts_credentials() {
 
     platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     let end = tap.next_named("end");
-    assert_eq!(end, json!({"reason": "the workflow does not run"}));
+    assert_eq!(end, json!({"reason": "the workflow is not running"}));
     platform.node.stop();
 }
 

@@ -77,7 +77,7 @@ fn remote_buffer_outage_delays_response_without_data_loss() {
     let address = node.address;
     let pending_post = std::thread::spawn(move || post(address, "orders", b"{}"));
     node.wait_for_log(
-        "the journal of the buffer does not answer; nothing is taken in until it does",
+        "the remote buffer is unreachable; ingest is paused until it recovers",
     );
     assert!(!pending_post.is_finished());
     server.restart();

@@ -131,7 +131,7 @@ fn i6_damaged_store_prints_repair_steps_that_preserve_intact_data() {
     assert!(errors.contains("HMD-0019"), "{errors}");
     let hint = errors
         .lines()
-        .find(|line| line.contains("to do: "))
+        .find(|line| line.contains("hint: "))
         .unwrap();
     let command = hint.split('`').nth(1).unwrap();
 

@@ -23,7 +23,7 @@ fn signal_under_load_shuts_down_gracefully_and_delivers_everything() {
         let acknowledged = load.finish();
         assert_eq!(missing(&out, &acknowledged), Vec::<String>::new());
         assert_eq!(
-            node.wait_for_log("everything in hand is delivered")["undelivered"],
+            node.wait_for_log("all in-flight messages were delivered")["undelivered"],
             0
         );
     }
@@ -55,7 +55,7 @@ fn second_signal_forces_exit_and_acknowledged_messages_survive() {
 
         node.signal(signal);
         assert_eq!(node.wait().code(), Some(code), "{}", node.stderr());
-        let forced = node.wait_for_log("forced to end before everything was delivered");
+        let forced = node.wait_for_log("shutdown was forced before all messages were delivered");
         assert_eq!(forced["code"], "HMD-0017");
         drop(lock);
         NodeProcess::run(directory.path(), "w.json").stop();
@@ -76,7 +76,7 @@ fn messages_undelivered_at_drain_timeout_are_counted_and_retained() {
     }
     node.terminate();
     assert_eq!(node.wait().code(), Some(0), "{}", node.stderr());
-    let log_message = "not everything was delivered in time; it is kept for the next start";
+    let log_message = "timed out delivering messages; the remaining messages are kept for the next start";
     assert_eq!(node.wait_for_log(log_message)["undelivered"], 2);
     drop(lock);
     NodeProcess::run(directory.path(), "w.json").stop();

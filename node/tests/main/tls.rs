@@ -91,7 +91,7 @@ fn login_works_over_tls_and_certificate_renewal_needs_no_restart() {
     assert!(ok, "{printed}");
 
     issue_certificate(&second, path, "node");
-    node.wait_for_log("changed TLS files are in use");
+    node.wait_for_log("reloaded the changed TLS files");
     let (ok, printed) = login(&url, "first.ca");
     assert!(!ok && printed.contains("certificate"), "{printed}");
     let (ok, printed) = login(&url, "second.ca");
@@ -101,10 +101,10 @@ fn login_works_over_tls_and_certificate_renewal_needs_no_restart() {
     issue_certificate(&second, path, "other");
     fs::copy(path.join("other.key"), path.join("node.key")).unwrap();
     let line = node.wait_for_log(
-        "changed TLS files cannot be used; those from before stay in use until they are mended",
+        "cannot load the changed TLS files; the previous ones stay in use until this is fixed",
     );
     let error = line["error"].as_str().unwrap();
-    assert!(error.contains("do not belong together"), "{line}");
+    assert!(error.contains("does not match the private key"), "{line}");
     let (ok, printed) = login(&url, "second.ca");
     assert!(ok, "{printed}");
     node.stop();
@@ -114,7 +114,7 @@ fn login_works_over_tls_and_certificate_renewal_needs_no_restart() {
     let output = run(path, &arguments);
     let stderr = text(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
-    assert!(stderr.contains("do not belong together"), "{stderr}");
+    assert!(stderr.contains("does not match the private key"), "{stderr}");
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn cli_presents_client_certificate_when_required() {
     );
     for untrusted in ["", "node"] {
         let text = list_workers(untrusted);
-        assert!(text.contains("does not answer"), "{untrusted}: {text}");
+        assert!(text.contains("cannot reach"), "{untrusted}: {text}");
     }
     assert!(
         list_workers("nobody").contains("nobody.pem"),
@@ -157,7 +157,7 @@ fn cli_presents_client_certificate_when_required() {
         .env("HERMOD_TOKEN", "hmd_unknown")
         .env("HERMOD_CLIENT_CERT", "ann.pem");
     let (_, printed) = run_and_capture(cert_without_key);
-    assert!(printed.contains("not both named"), "{printed}");
+    assert!(printed.contains("must be set together"), "{printed}");
     node.stop();
 }
 
@@ -178,6 +178,6 @@ fn worker_connects_to_platform_over_tls() {
     ];
     let worker =
         NodeProcess::start_with_command(command_with_ca(path, "first.ca", &[]), path, &arguments);
-    node.wait_for_log("a worker is connected");
+    node.wait_for_log("worker connected");
     drop(worker);
 }

@@ -228,8 +228,8 @@ mod tests {
 
     #[test]
     fn i10_alerts_and_notifications_keep_workflow_and_error_class() {
-        let text = "workflow `w` waits for sink `out`: POST was answered with 503: PRIVATE";
-        let summary = "workflow `w` is stalled: the server answered with a 5xx error";
+        let text = "workflow `w` waits for sink `out`: POST returned 503: PRIVATE";
+        let summary = "workflow `w` is stalled: the server responded with a 5xx error";
         let alert = json!({"id": "workflow_stalled.w", "kind": "workflow_stalled", "subject": "w", "text": text, "since_ms": 1});
         assert_eq!(redacted::<Alert>(alert)["text"], summary);
         let line = |alert: &str, text: &str| json!({"what": "begun", "alert": alert, "text": text, "path": "/workflows/w"});
@@ -248,13 +248,13 @@ mod tests {
         let status = redacted::<ExtendedWorkflowStatus>(json!({
             "workflow": "w", "state": "failed", "at_ms": 1,
             "reason": "sink `out`: Key (email)=(PRIVATE) violates a constraint",
-            "source": {"id": "in", "type": "mqtt", "blocked": "PRIVATE", "report": {"phase": "listens", "warning": "PRIVATE", "newer": "PRIVATE"}},
+            "source": {"id": "in", "type": "mqtt", "blocked": "PRIVATE", "report": {"phase": "listening", "warning": "PRIVATE", "newer": "PRIVATE"}},
             "sinks": [{"id": "out", "type": "postgres", "backlog": 3, "next": 0}],
         }));
         assert_eq!(
             status["reason"],
             "sink `out`: the data violates a constraint"
         );
-        assert_eq!(status["source"]["report"]["phase"], "listens");
+        assert_eq!(status["source"]["report"]["phase"], "listening");
     }
 }

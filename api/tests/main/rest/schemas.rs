@@ -34,7 +34,7 @@ async fn versions_are_numbered_retained_and_checked_for_compatibility() {
     let rejected = api.post(&ann, PATH, &incompatible).await;
     assert_eq!(rejected.status, 422);
     let message = rejected.json()["errors"][0]["message"].clone();
-    let expected = "is not backward compatible: it cannot read all that is written with version 1: `note` is not in the other one, and has no default";
+    let expected = "is not backward compatible: the new version cannot read all data written with version 1: `note` is not in the writer schema and has no default";
     assert_eq!(message, expected);
     let checked = api
         .post(&ann, "/api/schemas/check", &incompatible)

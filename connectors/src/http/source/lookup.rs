@@ -207,7 +207,7 @@ impl HttpLookup {
                 several => {
                     let count = several.len();
                     LookupResult::Refused(format!(
-                        "the service returned {count} records for the key, expected one"
+                        "the response has {count} records for the key, expected one"
                     ))
                 }
             }),

@@ -372,7 +372,7 @@ mod tests {
         );
         assert_eq!(
             problems[0].message,
-            "member `n2` (version 0.1.0) does not know `encoding`: upgrade it first"
+            "member `n2` (version 0.1.0) does not support `encoding`; upgrade it first"
         );
         let compatibility = ClusterCompatibility::default();
         compatibility.update(Vec::new());

@@ -109,7 +109,7 @@ impl JobCoordinator {
             action = ?self.job.action,
             state = ?self.job.state,
             changed = self.job.changed,
-            "a job has ended"
+            "job finished"
         );
         let entry = final_audit_entry(&self.job);
         for _ in 0..FINAL_SAVE_ATTEMPTS {

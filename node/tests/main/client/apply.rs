@@ -89,7 +89,7 @@ fn i10_apply_redacts_secrets_and_honors_keep_secrets() {
     assert!(!json_output.contains("hunter2"), "{json_output}");
     let stdout = platform.ok(&["apply", "-f", "orders.json", "--dry-run"]);
     assert!(
-        stdout.contains("/config/secret: a secret, which cannot be compared"),
+        stdout.contains("/config/secret: secret (cannot be compared)"),
         "{stdout}"
     );
     let stdout = platform.ok(&["apply", "-f", "orders.json", "--keep-secrets"]);

@@ -16,7 +16,7 @@ fn creates_starts_watches_and_stops_workflow() {
     platform.write("orders.json", &bundle());
     let printed = platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     assert!(
-        printed.contains("workflow `orders` is made and is to run"),
+        printed.contains("created workflow `orders` and requested its start"),
         "{printed}"
     );
     wait_for("a workflow that runs", || {
@@ -87,10 +87,10 @@ fn rejects_update_based_on_stale_version() {
         "--message",
         "seven",
     ]);
-    assert!(printed.contains("saved as version 2"), "{printed}");
+    assert!(printed.contains("saved workflow `orders` as version 2"), "{printed}");
     let printed = platform.fails(1, &["workflow", "update", "-f", "mine.json"]);
     assert!(
-        printed.contains("HMD-0124") && printed.contains("read it again"),
+        printed.contains("HMD-0124") && printed.contains("fetch the object again"),
         "{printed}"
     );
     let now = platform.json(&["workflow", "show", "orders"]);
@@ -177,11 +177,11 @@ sources:
     .unwrap();
     let printed = platform.fails(2, &["apply", "-f", "none.yaml"]);
     assert!(
-        printed.contains("none.yaml:1: /workflow: `id` is missing"),
+        printed.contains("none.yaml:1: /workflow: `id` is required"),
         "{printed}"
     );
     assert!(
-        printed.contains("none.yaml:2: /sink: is none of"),
+        printed.contains("none.yaml:2: /sink: unknown key; a bundle contains only"),
         "{printed}"
     );
 
@@ -192,7 +192,7 @@ sources:
     platform.write("two.json", &one);
     let printed = platform.fails(2, &["apply", "-f", "one.json", "two.json"]);
     assert!(
-        printed.contains("source `hook` is another one in `one.json`"),
+        printed.contains("source `hook` is defined differently in `one.json`"),
         "{printed}"
     );
 }
@@ -206,14 +206,14 @@ fn test_command_reports_whether_sink_works() {
     );
     platform.ok(&["sink", "create", "-f", "sink.json"]);
     let printed = platform.ok(&["sink", "test", "file"]);
-    assert!(printed.contains("the sink works"), "{printed}");
+    assert!(printed.contains("sink test passed"), "{printed}");
     let unreachable =
         json!({"id": "away", "type": "http", "config": {"url": "http://127.0.0.1:1/"}});
     platform.write("away.json", &unreachable);
     let output = platform.run(&["sink", "test", "-f", "away.json"]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert!(
-        text(&output.stdout).contains("the sink does not work"),
+        text(&output.stdout).contains("sink test failed"),
         "{}",
         text(&output.stdout)
     );
@@ -252,10 +252,10 @@ fn watch_exits_when_stdout_is_closed() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut first = [0; 2];
+    let mut first = [0; 4];
     let mut out = watch.stdout.take().unwrap();
     out.read_exact(&mut first).unwrap();
-    assert_eq!(&first, b"AT");
+    assert_eq!(&first, b"TIME");
     drop(out);
     platform.ok(&["workflow", "stop", "orders"]);
     wait_for("a watch that ends", || watch.try_wait().unwrap());

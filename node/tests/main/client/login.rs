@@ -28,7 +28,7 @@ fn i10_login_saves_token_readable_only_by_owner() {
     ];
     let printed = platform.fails(1, &wrong);
     assert!(
-        printed.contains("do not fit") && !printed.contains("not the password"),
+        printed.contains("incorrect username or password") && !printed.contains("not the password"),
         "{printed}"
     );
     assert!(!platform.config_path().exists());
@@ -91,7 +91,7 @@ fn i10_logout_revokes_token_and_world_readable_login_is_rejected() {
     fs::create_dir_all(platform.config_path().parent().unwrap()).unwrap();
     fs::write(platform.config_path(), &saved_config).unwrap();
     let printed = platform.fails(2, &["workflow", "list"]);
-    assert!(printed.contains("can be read by others"), "{printed}");
+    assert!(printed.contains("is accessible by others"), "{printed}");
     fs::set_permissions(platform.config_path(), fs::Permissions::from_mode(0o600)).unwrap();
     let printed = platform.fails(1, &["workflow", "list"]);
     assert!(
@@ -132,7 +132,7 @@ fn manages_users_and_passwords_and_records_audit_log() {
     );
     let printed = platform.fails(2, &["user", "create", "bob"]);
     assert!(
-        printed.contains("standard input holds no password"),
+        printed.contains("no password found in standard input"),
         "{printed}"
     );
     let printed = platform.fails(1, &["user", "create", "ann", "--password-file", "ann"]);

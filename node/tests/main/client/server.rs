@@ -28,7 +28,7 @@ fn reports_unreachable_or_non_hermod_server() {
     let stderr = text(&output.stderr);
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(
-        stderr.contains("`http://127.0.0.1:1` does not answer: "),
+        stderr.contains("cannot reach `http://127.0.0.1:1`: "),
         "{stderr}"
     );
     assert!(
@@ -40,7 +40,7 @@ fn reports_unreachable_or_non_hermod_server() {
     let other =
         StubServer::start(|_| "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n".to_owned());
     let stderr = other.expect_failure(platform.path(), &["workflow", "list"]);
-    assert!(stderr.contains("not as a node of Hermod does"), "{stderr}");
+    assert!(stderr.contains("does not appear to be a Hermod node"), "{stderr}");
 }
 
 /// An HTTP server that returns canned responses and handles one connection at a time.
@@ -132,7 +132,7 @@ fn apply_does_not_overwrite_concurrent_update() {
     write(directory.path(), "g.json", &bundle);
     let stderr = stub.expect_failure(directory.path(), &["apply", "-f", "g.json"]);
     assert!(
-        stderr.contains("HMD-0124") && stderr.contains("somebody has changed it meanwhile"),
+        stderr.contains("HMD-0124") && stderr.contains("the object was changed concurrently"),
         "{stderr}"
     );
     let heads = stub.request_heads.lock().unwrap();
@@ -156,7 +156,7 @@ fn reports_unknown_outcome_of_lost_response_and_unknown_error_codes() {
     });
     let stderr = stub.expect_failure(directory.path(), &["workflow", "list"]);
     assert!(
-        stderr.contains("HMD-9999: the moon is full; again in 7 s"),
+        stderr.contains("HMD-9999: the moon is full; retry in 7 s"),
         "{stderr}"
     );
 }

@@ -150,9 +150,9 @@ fn workflow_waits_for_node_that_holds_its_operator_state() {
         let (_, node) = scene.cluster.running_nodes().next().unwrap();
         let status = scene.cluster.get(node, "/api/workflows/orders/status");
         let reason = status["reason"].as_str()?.to_owned();
-        (status["state"] == "waiting" && reason.contains("remember")).then_some(reason)
+        (status["state"] == "waiting" && reason.contains("operator state")).then_some(reason)
     });
-    assert!(reason.contains("start it again"), "{reason}");
+    assert!(reason.contains("restart that worker"), "{reason}");
     scene.cluster.nodes[owner] = Some(scene.cluster.start_node(owner));
     assert_eq!(scene.cluster.wait_for_owner(), owner, "{}", NAMES[owner]);
     scene.send_numbers(21..41);

@@ -239,7 +239,7 @@ fn i2_source_moves_between_second_release_and_current_members() {
     );
     let rejected = text(&rejected.unwrap().body);
     assert!(
-        rejected.contains("does not know `allowed_domains`"),
+        rejected.contains("does not support `allowed_domains`"),
         "{rejected}"
     );
     cluster.pin(0, "rows", "n2");
@@ -276,7 +276,7 @@ fn i2_first_release_and_current_members_share_a_cluster() {
     let rejected = rejected.to_string();
     assert_eq!(status, 422, "{rejected}");
     assert!(
-        rejected.contains("`n2` (version 0.1.0+8c10f7e) does not know `guard_formulas`"),
+        rejected.contains("`n2` (version 0.1.0+8c10f7e) does not support `guard_formulas`"),
         "{rejected}"
     );
 

@@ -86,7 +86,7 @@ fn misspelled_key_is_rejected_in_every_step_type_and_section() {
             object.insert(format!("{key}x"), object[&key].clone());
             let file = format!("w{}.json", files.len());
             write(directory.path(), &file, &bundle);
-            let error = format!("{pointer}/{key}x: unknown key `{key}x`; `{key}` may be meant");
+            let error = format!("{pointer}/{key}x: unknown key `{key}x`; did you mean `{key}`?");
             expected.push((format!("{file}:"), error));
             files.push(file);
         }
@@ -121,7 +121,7 @@ fn misspelled_required_key_is_reported_as_both_unknown_and_missing() {
     assert_eq!(output.status.code(), Some(2), "{printed}");
     assert!(printed.contains("`field` is missing"), "{printed}");
     assert!(
-        printed.contains("unknown key `feild`; `field` may be meant"),
+        printed.contains("unknown key `feild`; did you mean `field`?"),
         "{printed}"
     );
 }
@@ -181,7 +181,7 @@ fn stored_workflow_with_unknown_key_runs_with_warning_but_cannot_be_saved() {
         wait_for("the message is delivered", written),
         r#"{"email":"***"}"#
     );
-    let warning = "unknown key `nmaes`; `names` may be meant";
+    let warning = "unknown key `nmaes`; did you mean `names`?";
     wait_for("the status warns", || {
         text(&get("/status").body).contains(warning).then_some(())
     });

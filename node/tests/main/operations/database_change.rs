@@ -97,7 +97,7 @@ fn overridden_failed_or_cancelled_change_keeps_current_store() {
     assert_eq!(get(&platform, DATABASE)["type"], "raft");
     fs::write(directory.join("data/meta.db"), "not a database").unwrap();
     platform = restart(platform, directory, &[]);
-    assert!(platform.node.stderr().contains("cannot be copied"));
+    assert!(platform.node.stderr().contains("cannot copy the metadata"));
     assert_eq!(get(&platform, DATABASE)["type"], "raft");
     assert_eq!(
         get(&platform, "/api/config/database/pending")["pending"]["effect"],

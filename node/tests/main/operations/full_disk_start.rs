@@ -99,7 +99,7 @@ fn i8_sqlite_store_accepts_writes_while_disk_stays_full() {
         fill_disk(directory);
         wait_for("the log of the store cannot grow", || {
             node.stderr()
-                .contains("the disk of the database is full")
+                .contains("the disk that holds the database is full")
                 .then_some(())
         });
         let last = renewed();

@@ -22,7 +22,7 @@ fn grpc_to_file() -> Value {
 fn hermod_run_listens_for_grpc_source_or_fails_to_start() {
     let directory = directory_with(&grpc_to_file());
     let node = NodeProcess::start(directory.path(), &["run", "w.json", "--grpc-port=0"]);
-    let log_line = node.wait_for_log("gRPC push ingress listens");
+    let log_line = node.wait_for_log("listening for gRPC push ingress");
     let address: SocketAddr = log_line["address"].as_str().unwrap().parse().unwrap();
     TcpStream::connect(address).unwrap();
     node.stop();

@@ -71,7 +71,7 @@ fn cluster_status_and_api_report_quorum_loss() {
     });
     let table = run(&node_dir, &["cluster", "status"]);
     assert_eq!(table.status.code(), Some(1));
-    let expected = "Quorum lost: this node reaches 1 of 3 voters, and 2 are needed.";
+    let expected = "Quorum lost: this node can reach 1 of 3 voters, but 2 are required.";
     assert!(
         text(&table.stdout).contains(expected),
         "{}",

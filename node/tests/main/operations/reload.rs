@@ -82,7 +82,7 @@ fn sighup_reloads_the_certificate_of_hermod_run() {
 
     fs::write(directory.join("tls.key"), "not a key").unwrap();
     node.signal(Signal::HUP);
-    node.wait_for_log("the TLS files cannot be reloaded; the previous certificate stays in use");
+    node.wait_for_log("cannot reload the TLS files; the previous certificate remains in use");
     assert!(serves_current_certificate(&node, directory));
     node.stop();
 }

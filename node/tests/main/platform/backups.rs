@@ -45,7 +45,7 @@ fn restored_node_has_all_messages_acknowledged_before_backup() {
         before
     });
     let again = run(directory, &["backup", "copy"]);
-    assert!(text(&again.stderr).contains("exists already"));
+    assert!(text(&again.stderr).contains("already exists"));
     let TestPlatform { mut node, token } = platform;
     node.kill();
     fs::remove_dir_all(directory.join("data")).unwrap();

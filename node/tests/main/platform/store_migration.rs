@@ -62,7 +62,8 @@ fn migrate_store(
     let printed = succeed(directory, &[&["store", "rekey"], target].concat());
     // Rekeying succeeds only if the imported secret was encrypted with the current key.
     assert!(
-        printed.contains("\n1 secrets were") || printed.starts_with("1 secrets were"),
+        printed.contains("\nre-encrypted 1 secrets")
+            || printed.starts_with("re-encrypted 1 secrets"),
         "{printed}"
     );
     let node = TestPlatform::start_node(directory, target);

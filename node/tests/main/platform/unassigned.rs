@@ -52,7 +52,7 @@ fn unassigned_workflow_reports_reason_and_remedy() {
             response.json()["status"]["state"] == "waiting"
         })
     });
-    let message = wait_for_reason(&platform, waiting, "worker number 1 of 2");
+    let message = wait_for_reason(&platform, waiting, "worker index 1 of 2");
     assert!(
         message.contains("--worker-id 1 --total-workers 2"),
         "{message}"

@@ -140,7 +140,7 @@ fn changed_file_overrides_edit_and_keeps_version_history() {
     let previous = scene.get("/api/workflows/orders/versions/2");
     assert_eq!(previous["document"]["name"], "Edited");
     let stderr = scene.platform.node.stderr();
-    assert!(stderr.contains("the file wins"), "{stderr}");
+    assert!(stderr.contains("overwrites manual edits"), "{stderr}");
 
     // Sinks are not versioned, so the audit log records the previous value.
     let mut changed = workflow_named("Changed");
@@ -211,7 +211,7 @@ fn workflow_keeps_running_and_warns_once_when_file_is_removed() {
     let mut scene = WorkflowFileFixture::start(&webhook_to_file());
     let file = scene.path().join("workflows/a.json");
     fs::remove_file(&file).unwrap();
-    let warning = "its file is gone from the directory";
+    let warning = "file was removed from the directory";
     for expect_warning in [true, false] {
         scene.restart();
         let address = scene.platform.node.address;

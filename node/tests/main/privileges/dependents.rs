@@ -108,7 +108,7 @@ fn warns_about_secret_reference_embedded_in_string() {
             .body,
     );
     assert!(
-        findings.contains("only if it is the whole value"),
+        findings.contains("only if it is the entire value"),
         "{findings}"
     );
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Installation, assert_rejected, find_keys, is_secret, set_pointer};
 use crate::process::text;
 
-const REDIRECTED: &str = "a stored secret is sent only where it was saved for";
+const REDIRECTED: &str = "a stored secret is sent only to the destination it was saved for";
 
 /// Gives an example a literal password, or returns `None` if the connector sends none.
 fn with_literal_secret(mut document: Value, schema: &Value) -> Option<Value> {
