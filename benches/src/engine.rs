@@ -198,16 +198,16 @@ async fn channel(messages: Arc<Vec<Message>>, count: u64) -> anyhow::Result<f64>
         }
         anyhow::Ok(())
     });
-    let mut received = 0;
+    let mut delivered = 0;
     while let Some(batch) = receiver.recv().await {
-        received += batch.len() as u64;
+        delivered += batch.len() as u64;
     }
     while let Some(outcome) = tasks.join_next().await {
         outcome??;
     }
     ensure!(
-        received == count,
-        "received {received} of {count} messages from the channel"
+        delivered == count,
+        "received {delivered} of {count} messages from the channel"
     );
     Ok(count as f64 / started.elapsed().as_secs_f64())
 }

@@ -36,7 +36,7 @@ fn markdown(rows: &[StoredResultRow]) -> String {
         for subject in &subjects {
             match workload_rows.iter().find(|row| row.subject == *subject) {
                 Some(row) => {
-                    text += &format!(" {} ({:.2}) |", format_thousands(row.value), row.ratio)
+                    text += &format!(" {} ({:.2}) |", format_thousands(row.value), row.ratio);
                 }
                 None => text += " |",
             }

@@ -83,8 +83,8 @@ async fn rejected_message_keeps_its_reason_and_replays_only_to_rejecting_sink() 
 async fn failing_step_dead_letters_only_for_its_downstream_sinks() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (mapped, plain) = (MemorySink::new(), MemorySink::new());
-    let sinks = vec![sink_plan("mapped", &mapped), sink_plan("plain", &plain)];
+    let (mapped, untouched) = (MemorySink::new(), MemorySink::new());
+    let sinks = vec![sink_plan("mapped", &mapped), sink_plan("plain", &untouched)];
     let mut plan = plan("w", push_source(), sinks);
     plan.acknowledge = AcknowledgmentLevel::Durable;
     plan.graph = direct_graph(&["mapped", "plain"]);
@@ -103,7 +103,7 @@ async fn failing_step_dead_letters_only_for_its_downstream_sinks() {
         .await
         .unwrap();
     wait_until("both are through", || {
-        plain.count() == 2 && mapped.count() == 1
+        untouched.count() == 2 && mapped.count() == 1
     })
     .await;
     let dead_letter = workflow.dead_letters().unwrap().get(0).unwrap();

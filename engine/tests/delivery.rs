@@ -134,9 +134,12 @@ async fn preserves_numbers_binary_and_text_payloads() {
         message.before = Some(payload.clone());
         message
     });
-    let (source, plain) = (MemorySource::new(messages).finite(), MemorySink::new());
+    let (source, untouched) = (MemorySource::new(messages).finite(), MemorySink::new());
     let changed = MemorySink::new();
-    let sinks = vec![sink_plan("plain", &plain), sink_plan("changed", &changed)];
+    let sinks = vec![
+        sink_plan("plain", &untouched),
+        sink_plan("changed", &changed),
+    ];
     let mut plan = plan("w", pull_source(&source), sinks);
     let condition = json!({"field": "big", "operator": "=", "value": "9007199254740993"});
     let set = json!({"fields": {"seen": true, "copy": "source.huge"}});
@@ -152,7 +155,7 @@ async fn preserves_numbers_binary_and_text_payloads() {
     ];
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     workflow.ended().await;
-    let written = plain.state.written.lock().unwrap();
+    let written = untouched.state.written.lock().unwrap();
     assert_eq!(written.len(), payloads.len());
     for (message, payload) in written.iter().zip(&payloads) {
         assert_eq!(message.payload.bytes(), payload);

@@ -74,7 +74,7 @@ impl RunningEngine {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::error!(%error, "write-ahead log did not close cleanly"),
                 Err(error) => {
-                    tracing::error!(%error, "the task that closes the write-ahead log failed")
+                    tracing::error!(%error, "the task that closes the write-ahead log failed");
                 }
             }
         }

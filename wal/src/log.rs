@@ -456,17 +456,7 @@ fn start(
         listing,
     );
     for damage in &found {
-        // I6: damage is reported as soon as it is found.
-        shared.record_damage(damage.segment, damage.offset);
-        let lost: Vec<_> = damage.lost.iter().map(ToString::to_string).collect();
-        tracing::error!(
-            segment = damage.segment,
-            offset = damage.offset,
-            bytes = damage.bytes,
-            part = damage.part.as_str(),
-            lost = lost.join(", "),
-            "found damage in the log"
-        );
+        report_damage(&shared, damage);
     }
     let damaged = !found.is_empty();
     clean_up_files(&shared, listing)?;
@@ -492,6 +482,20 @@ fn start(
         }
     };
     Ok((shared, active, next_frame))
+}
+
+/// I6: damage is reported as soon as it is found.
+fn report_damage(shared: &SharedLogState, damage: &crate::LogDamage) {
+    shared.record_damage(damage.segment, damage.offset);
+    let lost: Vec<_> = damage.lost.iter().map(ToString::to_string).collect();
+    tracing::error!(
+        segment = damage.segment,
+        offset = damage.offset,
+        bytes = damage.bytes,
+        part = damage.part.as_str(),
+        lost = lost.join(", "),
+        "found damage in the log"
+    );
 }
 
 fn limits(options: &LogOptions, segment_bytes: u32) -> LogSizeLimits {

@@ -168,9 +168,8 @@ fn plan_read(
         stream.appended
     };
     if from < contents.first {
-        return Err(LogReadError::Trimmed {
-            first: contents.first,
-        });
+        let first = contents.first;
+        return Err(LogReadError::Trimmed { first });
     }
     if from >= contents.next || limit.records == 0 {
         return Ok(RecordReadPlan::Empty);
@@ -214,13 +213,10 @@ fn plan_read(
             state.index.runs(id)
         };
         let index = runs_in_segment.partition_point(|run| run.until <= from);
+        let remaining = &runs_in_segment[index..];
         return Ok(RecordReadPlan::Active {
             active: active.clone(),
-            runs: runs_in_segment[index..]
-                .iter()
-                .take(RUNS_MAX)
-                .copied()
-                .collect(),
+            runs: remaining.iter().take(RUNS_MAX).copied().collect(),
             bound,
         });
     }

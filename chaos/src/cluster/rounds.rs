@@ -93,6 +93,7 @@ impl<'a> RoundRunner<'a> {
             VictimSelector::Any(index) => index,
         };
         let is_owner = victim == roles.owner;
+        let is_leader = victim == roles.leader;
         self.count_victim(&roles, victim);
 
         self.inject_fault(round.fault, victim)?;
@@ -145,11 +146,7 @@ impl<'a> RoundRunner<'a> {
             round.fault,
             victim + 1,
             if is_owner { ", owner" } else { "" },
-            if victim == roles.leader {
-                ", leader"
-            } else {
-                ""
-            },
+            if is_leader { ", leader" } else { "" },
             api.as_millis(),
             workflow.as_millis(),
             gap.as_millis(),

@@ -240,8 +240,8 @@ async fn stale_write_never_overwrites_newer_one() {
         &numbered_batch(epoch + 10_000, 0, state(r#"{"n":2}"#)),
     )
     .await;
-    let stale = write(&mut *old, &numbered_batch(epoch, 7001, state(r#"{"n":3}"#))).await;
-    assert!(rejection_reason(&stale[0]).contains("newer version"));
+    let outdated = write(&mut *old, &numbered_batch(epoch, 7001, state(r#"{"n":3}"#))).await;
+    assert!(rejection_reason(&outdated[0]).contains("newer version"));
     assert_eq!(
         stored_documents(server, &index),
         [("a".to_owned(), r#"{"n":2}"#.to_owned())]

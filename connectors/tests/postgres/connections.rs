@@ -117,11 +117,8 @@ async fn reports_wrong_address_or_password_with_hint() {
         ("postgres://u:hunter2@h/d?sslmode=full", "`verify-full`"),
     ] {
         let config = json!({"connection_string": connection, "table": "t"});
-        let problems = entry
-            .configure(&config)
-            .err()
-            .expect(connection)
-            .to_string();
+        let problems = entry.configure(&config).err().expect(connection);
+        let problems = problems.to_string();
         assert!(
             problems.contains(expected) && !problems.contains("hunter2"),
             "{problems}"

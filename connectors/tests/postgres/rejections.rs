@@ -195,11 +195,8 @@ async fn i3_broken_table_pauses_without_dead_letters() {
             );
         }
         run(fix_sql);
-        assert_eq!(
-            sink.write(&batch).await.unwrap(),
-            SinkWriteResult::All,
-            "{fix_sql}"
-        );
+        let result = sink.write(&batch).await.unwrap();
+        assert_eq!(result, SinkWriteResult::All, "{fix_sql}");
     }
 }
 

@@ -145,7 +145,7 @@ impl ModelGraph {
                     None => match self.nodes[at].on_error {
                         ErrorPolicy::Fail => failed.extend(self.reachable_terminals(at)),
                         ErrorPolicy::Continue => {
-                            queue.push_back((at, String::new(), current.clone()))
+                            queue.push_back((at, String::new(), current.clone()));
                         }
                         ErrorPolicy::Drop => {}
                     },

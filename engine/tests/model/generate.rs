@@ -94,7 +94,7 @@ impl GraphGenerator<'_> {
                 ModelStepKind::Source | ModelStepKind::Sink | ModelStepKind::Approve => {}
                 ModelStepKind::Deduplicate { .. } => branches.push("duplicate"),
                 ModelStepKind::Aggregate { .. } | ModelStepKind::Join { .. } => {
-                    branches.push("late")
+                    branches.push("late");
                 }
                 _ if node.kind.is_stateful() => {}
                 _ if node.on_error == ErrorPolicy::Fail => branches.push("error"),

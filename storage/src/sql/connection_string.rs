@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn normalizes_and_masks_connection_strings() {
+    fn normalizes_connection_strings() {
         for (dialect, text, expected) in [
             (
                 SqlStoreDialect::Postgres,
@@ -261,6 +261,10 @@ mod tests {
         ] {
             assert_eq!(normalize(dialect, text).as_deref(), Ok(expected));
         }
+    }
+
+    #[test]
+    fn masks_passwords_and_rejects_malformed_connection_strings() {
         for (dialect, text, masked) in [
             (
                 SqlStoreDialect::Postgres,

@@ -110,11 +110,8 @@ pub(super) async fn queries_apply_filters(fixture: &mut dyn StoreFixture) {
             vec![],
         ),
     ] {
-        assert_eq!(
-            sequence_numbers(&*store, &query).await,
-            expected,
-            "{query:?}"
-        );
+        let found = sequence_numbers(&*store, &query).await;
+        assert_eq!(found, expected, "{query:?}");
     }
 }
 

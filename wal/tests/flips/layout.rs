@@ -102,7 +102,7 @@ pub(crate) fn merge_ranges(records: impl Iterator<Item = (u32, u64, u64)>) -> Re
     for (stream, from, to) in records {
         match joined.last_mut() {
             Some((last_stream, _, until)) if *last_stream == stream && *until == from => {
-                *until = to
+                *until = to;
             }
             _ => joined.push((stream, from, to)),
         }

@@ -153,11 +153,8 @@ sources:
     );
     let output = platform.run(&["workflow", "validate", "-f", "bad.yaml"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(
-        text(&output.stdout).contains("bad.yaml:12: "),
-        "{}",
-        text(&output.stdout)
-    );
+    let printed = text(&output.stdout);
+    assert!(printed.contains("bad.yaml:12: "), "{printed}");
 
     let source_yaml = "id: hook\n\ntype: webhook\nconfig:\n  path: [1]\n";
     fs::write(platform.path().join("source.yaml"), source_yaml).unwrap();

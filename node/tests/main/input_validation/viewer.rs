@@ -154,12 +154,7 @@ fn i10_no_route_exposes_message_values_keys_or_ids_to_viewer() {
         read(&viewer, &format!("{dead_letters_path}?reason=guess")),
         listed
     );
-    let guess = call(
-        address,
-        &viewer,
-        "GET",
-        &format!("{dead_letters_path}?message=guess"),
-        &Value::Null,
-    );
+    let path = format!("{dead_letters_path}?message=guess");
+    let guess = call(address, &viewer, "GET", &path, &Value::Null);
     assert_eq!(guess.status, 403);
 }

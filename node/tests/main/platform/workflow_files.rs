@@ -253,18 +253,10 @@ fn nodes_with_separate_directories_do_not_revert_each_other() {
     }
     let arguments = |name: &'static str| [&["--node-name", name], &store[..]].concat();
     let node_dir = |name: &str| directory.path().join(name);
+    let route = "/api/workflows/orders";
     let first = TestPlatform::start(&node_dir("one"), &arguments("one"));
     let second = TestPlatform::start_node(&node_dir("two"), &arguments("two"));
-    let get_workflow = |address| {
-        let response = call(
-            address,
-            &first.token,
-            "GET",
-            "/api/workflows/orders",
-            &Value::Null,
-        );
-        response.json()
-    };
+    let get_workflow = |address| call(address, &first.token, "GET", route, &Value::Null).json();
     // Update the file on one node, then edit through the API. The other node's file is updated
     // later.
     second.stop();
@@ -284,16 +276,7 @@ fn nodes_with_separate_directories_do_not_revert_each_other() {
     let TestPlatform { node, token } = first;
     node.stop();
     let node = TestPlatform::start_node(&node_dir("one"), &arguments("one"));
-    let get_workflow = |address| {
-        call(
-            address,
-            &token,
-            "GET",
-            "/api/workflows/orders",
-            &Value::Null,
-        )
-        .json()
-    };
+    let get_workflow = |address| call(address, &token, "GET", route, &Value::Null).json();
     assert_eq!(
         get_workflow(node.address)["name"],
         "Edited",

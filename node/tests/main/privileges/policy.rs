@@ -167,18 +167,9 @@ fn i10_editor_works_within_policy_and_can_keep_administrator_settings() {
         "/api/settings/access_policy",
         json!({"value": {"variables": ["SHOP_*"]}}),
     );
-    assert_eq!(
-        installation
-            .put(&installation.editor, setting, &open)
-            .status,
-        403
-    );
-    assert_eq!(
-        installation
-            .put(installation.admin(), setting, &open)
-            .status,
-        200
-    );
+    let open_as = |token: &str| installation.put(token, setting, &open).status;
+    assert_eq!(open_as(&installation.editor), 403);
+    assert_eq!(open_as(installation.admin()), 200);
     assert_eq!(
         installation
             .put(&installation.editor, "/api/sinks/api", &sink)
