@@ -10,8 +10,8 @@
 
 #[path = "../../src/drive.rs"]
 mod drive;
-#[path = "../../src/group.rs"]
-mod group;
+#[path = "../../src/group_commit.rs"]
+mod group_commit;
 mod peer;
 #[path = "../../src/records.rs"]
 mod records;

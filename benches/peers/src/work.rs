@@ -10,8 +10,11 @@ use std::{
 use anyhow::{anyhow, bail, ensure};
 
 use crate::{
-    drive::{at_once, blocked, in_flight, median_us, megabytes, timed},
-    group::Commit,
+    drive::{
+        measure_latencies, median_us, megabytes_per_second, run_blocking, run_concurrently,
+        run_pipelined,
+    },
+    group_commit::CommitTarget,
     peer::{self, Entry, Peer, Purpose, glommio},
     records::{RECORD_BYTES, records},
 };
@@ -83,9 +86,9 @@ pub(crate) fn prepare(
             "w1" => awaited(&*peer, &records, window),
             "w2-64" if entry.groups => together(&*peer, &records, 64, window),
             "w2-256" if entry.groups => together(&*peer, &records, 256, window),
-            "w2-64" => Ok(blocked(grouped, &records, 64, window)?.1),
-            "w2-256" => Ok(blocked(grouped, &records, 256, window)?.1),
-            "w2p-256" => Ok(in_flight(grouped, &records, 256, window)?.1),
+            "w2-64" => Ok(run_blocking(grouped, &records, 64, window)?.1),
+            "w2-256" => Ok(run_blocking(grouped, &records, 256, window)?.1),
+            "w2p-256" => Ok(run_pipelined(grouped, &records, 256, window)?.1),
             "w3-64" => bulk(&*peer, &records, count),
             "w5-64" => consumed(&*peer, &records, window),
             "untrimmed" => batches(&*peer, &records, window),
@@ -99,8 +102,8 @@ pub(crate) fn prepare(
 /// Adds the benchmark's group commit to a peer that has none.
 struct Batches(Arc<dyn Peer>);
 
-impl Commit for Batches {
-    fn gather(group: &mut Vec<u8>, record: &[u8]) {
+impl CommitTarget for Batches {
+    fn append_to_group(group: &mut Vec<u8>, record: &[u8]) {
         group.extend_from_slice(record);
     }
 
@@ -120,7 +123,7 @@ fn call(records: &[Vec<u8>], call: usize) -> Vec<&[u8]> {
 
 /// Runs `w1`.
 fn awaited(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::Result<f64> {
-    let latencies = timed(window, |n| {
+    let latencies = measure_latencies(window, |n| {
         peer.append(0, &[&records[n % records.len()]], true)
     })?;
     Ok(median_us(latencies))
@@ -133,7 +136,7 @@ fn together(
     producers: usize,
     window: Duration,
 ) -> anyhow::Result<f64> {
-    at_once(producers, window, |thread, call| {
+    run_concurrently(producers, window, |thread, call| {
         peer.append(thread, &[&records[(thread + call) % records.len()]], true)
     })
 }
@@ -144,13 +147,13 @@ fn bulk(peer: &dyn Peer, records: &[Vec<u8>], count: usize) -> anyhow::Result<f6
     for n in 0..calls {
         peer.append(0, &call(records, n), n + 1 == calls)?;
     }
-    Ok(megabytes(calls * CALL, started.elapsed()))
+    Ok(megabytes_per_second(calls * CALL, started.elapsed()))
 }
 
 /// Runs `untrimmed`, which is `w5` without the consumer.
 fn batches(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::Result<f64> {
     let started = Instant::now();
-    let awaited = timed(window, |n| peer.append(0, &call(records, n), true))?;
+    let awaited = measure_latencies(window, |n| peer.append(0, &call(records, n), true))?;
     Ok((awaited.len() * CALL) as f64 / started.elapsed().as_secs_f64())
 }
 
@@ -170,7 +173,7 @@ fn consumed(peer: &dyn Peer, records: &[Vec<u8>], window: Duration) -> anyhow::R
             }
             anyhow::Ok(at - from)
         });
-        let appended = timed(window, |n| {
+        let appended = measure_latencies(window, |n| {
             peer.append(0, &call(records, n), true)?;
             Ok(arrived.send(())?)
         });
@@ -205,7 +208,7 @@ fn backlog(entry: Entry, workload: &str, dir: PathBuf, count: usize) -> anyhow::
             }
             ensure!(at == count as u64, "read {at} of {count} records");
         }
-        Ok(megabytes(count, started.elapsed()))
+        Ok(megabytes_per_second(count, started.elapsed()))
     }))
 }
 

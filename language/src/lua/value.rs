@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use hermod_sdk::{Message, Payload, parse_number};
 use mlua::{Lua, Table, Value};
 use serde_json::{Map, Number, Value as Json};
-use vrl::value::{KeyString, ObjectMap, Value as Known};
+use vrl::value::{KeyString, ObjectMap, Value as VrlValue};
 
 use crate::{
     context,
@@ -200,7 +200,7 @@ pub(super) fn context_table(lua: &Lua, message: &Message) -> mlua::Result<Table>
     let table = lua.create_table()?;
     for (name, value) in context::read(message, &names) {
         match value {
-            Known::Object(pairs) => {
+            VrlValue::Object(pairs) => {
                 let inner = lua.create_table()?;
                 for (name, value) in pairs {
                     inner.raw_set(name.as_str(), to_lua_string(lua, &value)?)?;
@@ -213,7 +213,7 @@ pub(super) fn context_table(lua: &Lua, message: &Message) -> mlua::Result<Table>
     Ok(table)
 }
 
-fn to_lua_string(lua: &Lua, value: &Known) -> mlua::Result<Value> {
+fn to_lua_string(lua: &Lua, value: &VrlValue) -> mlua::Result<Value> {
     match value.as_bytes() {
         Some(bytes) => Ok(Value::String(lua.create_string(bytes)?)),
         None => Ok(Value::Nil),
@@ -232,7 +232,7 @@ pub(super) fn write_context(message: &mut Message, table: &Table) -> mlua::Resul
                     updated.insert(name.into(), to_context_value(&value)?);
                     Ok(())
                 })?;
-                Known::Object(updated)
+                VrlValue::Object(updated)
             }
             other => to_context_value(&other)?,
         };
@@ -244,9 +244,9 @@ pub(super) fn write_context(message: &mut Message, table: &Table) -> mlua::Resul
     Ok(())
 }
 
-fn differs(current: &Known, updated: &Known) -> bool {
+fn differs(current: &VrlValue, updated: &VrlValue) -> bool {
     match (current, updated) {
-        (Known::Object(current), Known::Object(updated)) => {
+        (VrlValue::Object(current), VrlValue::Object(updated)) => {
             let mut pairs = current.iter().zip(updated);
             current.len() != updated.len()
                 || pairs.any(|(one, other)| one.0 != other.0 || differs(one.1, other.1))
@@ -255,16 +255,16 @@ fn differs(current: &Known, updated: &Known) -> bool {
     }
 }
 
-fn to_context_value(value: &Value) -> mlua::Result<Known> {
+fn to_context_value(value: &Value) -> mlua::Result<VrlValue> {
     Ok(match value {
-        Value::Nil => Known::Null,
-        Value::String(text) => Known::Bytes(text.as_bytes().to_vec().into()),
+        Value::Nil => VrlValue::Null,
+        Value::String(text) => VrlValue::Bytes(text.as_bytes().to_vec().into()),
         Value::Number(number) => {
             let text = shortest_number(*number).map(|number| number.to_string());
-            Known::Bytes(text.unwrap_or_default().into())
+            VrlValue::Bytes(text.unwrap_or_default().into())
         }
-        Value::Integer(number) => Known::Bytes(number.to_string().into()),
-        Value::Boolean(flag) => Known::Bytes(flag.to_string().into()),
+        Value::Integer(number) => VrlValue::Bytes(number.to_string().into()),
+        Value::Boolean(flag) => VrlValue::Bytes(flag.to_string().into()),
         other => {
             let message = format!(
                 "a {} cannot be stored in the message context",

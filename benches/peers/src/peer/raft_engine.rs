@@ -26,7 +26,10 @@ const PURGED_AFTER: u64 = 64 << 10;
 
 pub(super) fn open(dir: &Path, purpose: Purpose) -> anyhow::Result<Arc<dyn Peer>> {
     let mut config = Config {
-        dir: dir.to_str().context("the path is not valid UTF-8")?.to_owned(),
+        dir: dir
+            .to_str()
+            .context("the path is not valid UTF-8")?
+            .to_owned(),
         batch_compression_threshold: ReadableSize(0),
         ..Config::default()
     };
