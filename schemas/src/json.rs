@@ -32,12 +32,12 @@ impl CompiledJsonSchema {
     pub(crate) fn compile(definition: &SchemaDefinition) -> Result<Self, InvalidSchemaError> {
         let document = parse(&definition.text).map_err(InvalidSchemaError::new)?;
         let references = JsonSchemaReferences::parse(&definition.references)?;
-        let validator = jsonschema::options()
+        let options = jsonschema::options()
             .with_base_uri(BASE_URI)
             .with_retriever(references.clone())
             .should_validate_formats(true)
-            .with_pattern_options(pattern_options())
-            .build(&document)
+            .with_pattern_options(pattern_options());
+        let validator = hermod_sdk::build_json_validator(&options, &document)
             .map_err(|error| InvalidSchemaError::new(describe::schema_error(&error)))?;
         Ok(Self {
             document,

@@ -282,10 +282,8 @@ pub fn validate<T: ConnectorConfig>(schema: &Value, value: &Value) -> Result<T, 
 }
 
 fn check_schema(schema: &Value, value: &Value, problems: &mut ConfigProblems) {
-    let validator = match jsonschema::options()
-        .should_validate_formats(true)
-        .build(schema)
-    {
+    let options = jsonschema::options().should_validate_formats(true);
+    let validator = match crate::build_json_validator(&options, schema) {
         Ok(validator) => validator,
         Err(error) => {
             problems.add(

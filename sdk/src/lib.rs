@@ -57,6 +57,7 @@ mod suggest;
 mod text_file;
 mod trace_context;
 mod transform;
+mod validator;
 
 #[cfg(feature = "testkit")]
 pub mod testkit;
@@ -73,6 +74,8 @@ pub use capabilities::{
 pub use cause::cause_of_request;
 #[doc(hidden)]
 pub use compat::*;
+#[doc(hidden)]
+pub use validator::build_json_validator;
 pub use config::{ConfigProblem, ConfigProblems, ConnectorConfig, coerce, schema_of, validate};
 pub use date::civil_from_days;
 pub use decimal::{Decimal, exact_double, exact_float};

@@ -7,9 +7,21 @@ use std::{
 
 /// Returns the directory of a server's binaries. `scripts/conda` installs them on first use.
 ///
+/// A test that uses a server has its name in its own, as `mysql_8_4` or `postgresql_18`, which
+/// lets `scripts/test` skip it on a machine that cannot install the server.
+///
 /// # Panics
-/// If the server cannot be installed.
+/// If the server cannot be installed, or if the calling test is not named after it.
 pub(crate) fn bin_dir(name: &str) -> PathBuf {
+    let marker = name.replace(['-', '.'], "_");
+    // The test harness names each thread after its test.
+    if let Some(test) = std::thread::current().name().filter(|name| name.contains("::")) {
+        let is_chosen_by_user = std::env::var_os("HERMOD_TEST_POSTGRES").is_some();
+        assert!(
+            is_chosen_by_user || test.contains(&marker),
+            "the name of `{test}` must contain `{marker}`"
+        );
+    }
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/conda");
     let output = Command::new(script).arg(name).stdin(Stdio::null()).output();
     let output = output.expect("failed to run `scripts/conda`");

@@ -18,6 +18,27 @@ struct PackageRule {
 /// The dependency table, from top to bottom.
 const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
+        package: "hermod-public-api",
+        directory: "tests/public_api",
+        allowed_dependencies: &[
+            "hermod",
+            "hermod-alerts",
+            "hermod-api",
+            "hermod-chaos",
+            "hermod-connectors",
+            "hermod-engine",
+            "hermod-formats",
+            "hermod-history",
+            "hermod-language",
+            "hermod-proto",
+            "hermod-schemas",
+            "hermod-sdk",
+            "hermod-storage",
+            "hermod-testkit",
+            "hermod-wal",
+        ],
+    },
+    PackageRule {
         package: "hermod-benches",
         directory: "benches",
         allowed_dependencies: &[

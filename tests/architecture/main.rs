@@ -7,6 +7,7 @@
 
 mod dependencies;
 mod docs;
+mod imports;
 mod layers;
 mod sources;
 
