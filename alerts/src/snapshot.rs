@@ -188,7 +188,7 @@ impl PlatformSnapshot {
             node.silent_since_ms,
             rules.enabled_rule(AlertKind::NodeGone),
         ) {
-            let text = format!("node `{name}` has not been heard of recently and may be down");
+            let text = format!("node `{name}` has stopped sending heartbeats and may be down");
             matches.push((AlertKind::NodeGone, text, Some(since)));
         }
         if let Some(percent) = above(AlertKind::Disk, node.disk_percent) {

@@ -84,7 +84,7 @@ test("the failover event names the workflow and both nodes, and the lost node is
   isAbout(await begun("workflow_taken_over"), untilMs, "the takeover");
   assert.match(
     await rows("alert").innerText(),
-    new RegExp(`\\(ongoing\\): node ${from} has not been heard of`),
+    new RegExp(`\\(ongoing\\): node ${from} has stopped sending heartbeats`),
   );
   isAbout(await begun("alert"), fromMs, "the loss");
   await page.getByTestId("quorum").getByText(`${from} is unreachable. 2 of 3 nodes`).waitFor();
