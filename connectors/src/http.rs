@@ -249,6 +249,7 @@ impl HttpSink {
                 crate::connection::proxy::connect_error_kind(&error),
                 message,
             )
+            .denied()
             .with_source(describe_request_error(error))
         };
         let mut response = self
@@ -307,7 +308,7 @@ impl HttpSink {
     /// Redacts our credentials from an error, because some services echo the request (I10).
     fn redact(&self, error: &ConnectorError) -> ConnectorError {
         let text = self.credentials.redact(error.report());
-        let redacted = ConnectorError::new(error.kind(), text);
+        let redacted = error.reworded(text);
         match error.retry_after() {
             Some(wait) => redacted.with_retry_after(wait),
             None => redacted,

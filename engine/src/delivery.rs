@@ -430,8 +430,11 @@ impl SinkDelivery {
         self.count_failure();
         self.is_unreachable.store(true, Ordering::Relaxed);
         let report = error.report();
-        self.status
-            .set_lane_error((self.index, self.lane), Some(report.clone()));
+        self.status.set_lane_failure(
+            (self.index, self.lane),
+            Some(report.clone()),
+            Some(error.kind_name()),
+        );
         if error.kind().policy() == ErrorPolicy::Stop {
             return Err(StopReason::failed(format!(
                 "sink `{}` cannot {action}: {report}",
@@ -439,7 +442,7 @@ impl SinkDelivery {
             )));
         }
         tracing::warn!(
-            workflow = %self.workflow, sink = %self.id, action, kind = error.kind().name(),
+            workflow = %self.workflow, sink = %self.id, action, kind = error.kind_name(),
             error = %report, "sink request failed; retrying"
         );
         let wait = error

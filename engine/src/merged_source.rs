@@ -228,7 +228,7 @@ impl MergedMemberReader {
         let source = &self.member.id;
         let report = error.report();
         tracing::warn!(
-            workflow = %self.context.workflow, %source, error = report,
+            workflow = %self.context.workflow, %source, kind = error.kind_name(), error = report,
             "source error; retrying while the other sources continue"
         );
         self.last_error = Some(format!("source `{source}`: {report}"));

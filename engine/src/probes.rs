@@ -112,19 +112,22 @@ impl StartupProbes {
     }
 
     /// Publishes a probe result in the workflow status.
-    fn record(&self, target: StartupProbeTarget<'_>, result: Result<(), String>) {
+    fn record(&self, target: StartupProbeTarget<'_>, result: Result<(), ConnectorError>) {
         let name = match target {
             StartupProbeTarget::Source(id) => format!("source `{id}`"),
             StartupProbeTarget::Sink(_, id) => format!("sink `{id}`"),
         };
-        let failure = result.err();
+        let error = result.err();
+        let kind = error.as_ref().map(ConnectorError::kind_name);
+        let failure = error.as_ref().map(ConnectorError::report);
         if let Some(failure) = &failure {
-            tracing::warn!(workflow = %self.workflow, error = format!("{name}: {failure}"), "connection test failed; retrying");
+            tracing::warn!(workflow = %self.workflow, kind, error = format!("{name}: {failure}"), "connection test failed; retrying");
         }
         match target {
-            StartupProbeTarget::Source(_) => self.status.set_source_error(failure.clone()),
+            StartupProbeTarget::Source(_) => self.status.set_source_failure(failure.clone(), kind),
             StartupProbeTarget::Sink(index, _) => {
-                self.status.set_sink_error(index, failure.clone())
+                self.status
+                    .set_lane_failure((index, 0), failure.clone(), kind);
             }
         }
         let mut reason = None;
@@ -159,10 +162,13 @@ pub(crate) async fn drain_requested(mut drain: watch::Receiver<Option<Instant>>)
 
 async fn with_timeout(
     probe: impl Future<Output = Result<(), ConnectorError>>,
-) -> Result<(), String> {
-    match tokio::time::timeout(PROBE_TIMEOUT, probe).await {
-        Ok(Ok(())) => Ok(()),
-        Ok(Err(error)) => Err(error.report()),
-        Err(_) => Err(format!("no response within {} s", PROBE_TIMEOUT.as_secs())),
-    }
+) -> Result<(), ConnectorError> {
+    let result = tokio::time::timeout(PROBE_TIMEOUT, probe).await;
+    result.unwrap_or_else(|_| {
+        let message = format!("no response within {} s", PROBE_TIMEOUT.as_secs());
+        Err(ConnectorError::new(
+            hermod_sdk::ErrorKind::Unavailable,
+            message,
+        ))
+    })
 }

@@ -588,7 +588,8 @@ impl SourceReader {
         let labels = [&*self.context.workflow, &*self.context.source, "read"];
         self.metrics.errors.with_label_values(&labels).inc();
         let report = error.report();
-        self.status.set_source_error(Some(report.clone()));
+        self.status
+            .set_source_failure(Some(report.clone()), Some(error.kind_name()));
         if error.kind().policy() != ErrorPolicy::Pause {
             let source: &Text = &self.context.source;
             return Err(StopReason::failed(format!(
@@ -597,7 +598,7 @@ impl SourceReader {
         }
         tracing::warn!(
             workflow = %self.context.workflow, source = %self.context.source, action,
-            error = %report, "source error; retrying"
+            kind = error.kind_name(), error = %report, "source error; retrying"
         );
         self.status.set_reason(Some(format!("source: {report}")));
         let delay = error

@@ -120,6 +120,8 @@ struct ReportedStatus {
     reason: Option<String>,
     /// Errors by input: the empty string for the source reader, and the step ID for each ingress.
     input_errors: BTreeMap<Text, OngoingError>,
+    /// Kind of the source reader's error, if known.
+    source_error_kind: Option<&'static str>,
     sinks: Vec<ReportedSinkStatus>,
 }
 
@@ -137,6 +139,7 @@ struct ReportedSinkStatus {
 #[derive(Clone, Debug, Default)]
 struct ReportedLaneStatus {
     error: Option<OngoingError>,
+    error_kind: Option<&'static str>,
     oldest_ms: Option<i64>,
 }
 
@@ -152,6 +155,16 @@ impl ReportedSinkStatus {
     /// Returns the combined error of all lanes.
     fn error(&self) -> Option<OngoingError> {
         merge_errors(self.lanes.iter().filter_map(|lane| lane.error.as_ref()))
+    }
+
+    /// Returns the kind of the error whose reason [`Self::error`] reports.
+    fn error_kind(&self) -> Option<&'static str> {
+        let reason = self.error()?.reason;
+        let is_reported = |error: &OngoingError| error.reason == reason;
+        let mut lanes = self.lanes.iter();
+        lanes
+            .find(|lane| lane.error.as_ref().is_some_and(is_reported))?
+            .error_kind
     }
 }
 
@@ -188,6 +201,7 @@ impl WorkflowStatusReporter {
             state: WorkflowRunState::Probing,
             reason: None,
             input_errors: BTreeMap::new(),
+            source_error_kind: None,
             sinks,
         };
         Self {
@@ -239,6 +253,12 @@ impl WorkflowStatusReporter {
 
     /// Sets or clears the source reader's error.
     pub(crate) fn set_source_error(&self, reason: Option<String>) {
+        self.set_source_failure(reason, None);
+    }
+
+    /// Sets or clears the source reader's error, together with the name of its kind.
+    pub(crate) fn set_source_failure(&self, reason: Option<String>, kind: Option<&'static str>) {
+        self.lock().source_error_kind = kind;
         self.set_input_error(&Text::default(), reason);
     }
 
@@ -252,14 +272,20 @@ impl WorkflowStatusReporter {
             .extend(error.map(|error| (input.clone(), error)));
     }
 
-    /// Sets or clears a sink's error.
-    pub(crate) fn set_sink_error(&self, sink: usize, reason: Option<String>) {
-        self.set_lane_error((sink, 0), reason);
+    /// Sets or clears the error of one lane of a sink.
+    pub(crate) fn set_lane_error(&self, lane: (usize, usize), reason: Option<String>) {
+        self.set_lane_failure(lane, reason, None);
     }
 
-    /// Sets or clears the error of one lane of a sink.
-    pub(crate) fn set_lane_error(&self, (sink, lane): (usize, usize), reason: Option<String>) {
+    /// Sets or clears the error of one lane of a sink, together with the name of its kind.
+    pub(crate) fn set_lane_failure(
+        &self,
+        (sink, lane): (usize, usize),
+        reason: Option<String>,
+        kind: Option<&'static str>,
+    ) {
         if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.lane(lane).error_kind = kind;
             update_error(&mut state.lane(lane).error, reason);
         }
     }
@@ -314,6 +340,26 @@ impl WorkflowStatusReporter {
         merge_errors(self.lock().input_errors.values())
     }
 
+    /// Returns the kind of the error whose reason [`Self::source_error`] reports.
+    pub(crate) fn source_error_kind(&self) -> Option<&'static str> {
+        let state = self.lock();
+        let reported = merge_errors(state.input_errors.values())?;
+        let reader = state.input_errors.get(&Text::default())?;
+        state
+            .source_error_kind
+            .filter(|_| reader.reason == reported.reason)
+    }
+
+    /// Returns the kind of each sink's error.
+    pub(crate) fn sink_error_kinds(&self) -> Vec<Option<&'static str>> {
+        let state = self.lock();
+        state
+            .sinks
+            .iter()
+            .map(ReportedSinkStatus::error_kind)
+            .collect()
+    }
+
     /// Fills in the reported fields of a sink's status.
     pub(crate) fn fill_sink_status(&self, sink: usize, status: &mut SinkStatus) {
         if let Some(state) = self.lock().sinks.get(sink) {
@@ -349,6 +395,19 @@ fn update_error(error: &mut Option<OngoingError>, reason: Option<String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn error_kind_follows_the_reported_error() {
+        let status = WorkflowStatusReporter::new(2);
+        status.set_lane_failure((1, 2), Some("no table".to_owned()), Some("misconfigured"));
+        assert_eq!(status.sink_error_kinds(), [None, Some("misconfigured")]);
+        status.set_lane_error((1, 2), Some("retry later".to_owned()));
+        assert_eq!(status.sink_error_kinds(), [None, None]);
+        status.set_source_failure(Some("wrong password".to_owned()), Some("auth"));
+        assert_eq!(status.source_error_kind(), Some("auth"));
+        status.set_source_error(None);
+        assert_eq!(status.source_error_kind(), None);
+    }
 
     #[test]
     fn clearing_one_input_error_keeps_the_others() {

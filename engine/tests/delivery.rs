@@ -34,6 +34,28 @@ async fn i4_per_key_order_survives_retries_and_failed_batches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn status_names_a_misconfigured_sink_until_it_recovers() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open_log(dir.path());
+    let source = MemorySource::new(numbered_messages(1)).finite();
+    let sink = MemorySink::new();
+    sink.state
+        .failures
+        .lock()
+        .unwrap()
+        .extend([ErrorKind::Auth; 1000]);
+    let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
+    let workflow = engine(Some(&log)).start(plan).await.unwrap();
+    wait_until("the sink is misconfigured", || {
+        workflow.sink_error_kinds() == [Some("misconfigured")]
+    })
+    .await;
+    sink.state.failures.lock().unwrap().clear();
+    workflow.ended().await;
+    assert_eq!(workflow.sink_error_kinds(), [None]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn workflows_sharing_log_are_isolated() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());

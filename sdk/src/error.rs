@@ -9,7 +9,8 @@ pub enum ErrorKind {
     Unavailable,
     /// The server is rate limiting requests.
     Throttled,
-    /// The server rejected the credentials, or they lack a permission.
+    /// A user must intervene: the server rejected the credentials, they lack a permission, or the
+    /// configuration does not match the server. [`ConnectorError::denied`] marks the first two.
     Auth,
     /// The server rejected this data.
     Rejected,
@@ -57,7 +58,7 @@ impl ErrorKind {
         }
     }
 
-    /// Returns the name used in logs and metrics.
+    /// Returns the name used in metrics and dead letters. Logs use [`ConnectorError::kind_name`].
     pub const fn name(self) -> &'static str {
         match self {
             Self::Unavailable => "unavailable",
@@ -82,6 +83,7 @@ pub struct ConnectorError {
     retry_after: Option<Duration>,
     hint: Option<String>,
     gap: bool,
+    denied: bool,
     #[source]
     source: Option<Box<dyn Error + Send + Sync>>,
 }
@@ -95,6 +97,7 @@ impl ConnectorError {
             retry_after: None,
             hint: None,
             gap: false,
+            denied: false,
             source: None,
         }
     }
@@ -112,6 +115,45 @@ impl ConnectorError {
     /// Returns whether messages have been permanently lost.
     pub fn is_gap(&self) -> bool {
         self.gap
+    }
+
+    /// Marks an [`ErrorKind::Auth`] error as a rejection of credentials or permissions by a server
+    /// or proxy. Without this mark, it is reported as a misconfiguration. Other kinds are
+    /// unaffected.
+    #[must_use]
+    pub fn denied(self) -> Self {
+        self.denied_if(true)
+    }
+
+    /// Applies [`denied`](Self::denied) if `is_denied` is true.
+    #[must_use]
+    pub fn denied_if(mut self, is_denied: bool) -> Self {
+        self.denied |= is_denied && self.kind == ErrorKind::Auth;
+        self
+    }
+
+    /// Returns whether this is an [`ErrorKind::Auth`] error that is marked as
+    /// [`denied`](Self::denied), or has such an error among its causes.
+    pub fn is_denied(&self) -> bool {
+        let causes = std::iter::successors(self.source(), |&error| error.source());
+        let mut causes = causes.filter_map(|error| error.downcast_ref::<Self>());
+        self.kind == ErrorKind::Auth && (self.denied || causes.any(|cause| cause.denied))
+    }
+
+    /// Returns the name used in logs and statuses: the name of the kind, or `misconfigured` for an
+    /// [`ErrorKind::Auth`] error that is not [`denied`](Self::denied).
+    pub fn kind_name(&self) -> &'static str {
+        if self.kind == ErrorKind::Auth && !self.is_denied() {
+            return "misconfigured";
+        }
+        self.kind.name()
+    }
+
+    /// Creates an error with another message, keeping only the kind and the
+    /// [`denied`](Self::denied) mark.
+    #[must_use]
+    pub fn reworded(&self, message: impl Into<String>) -> Self {
+        Self::new(self.kind, message).denied_if(self.is_denied())
     }
 
     /// Adds a suggested fix, such as a statement that can be copied. It is appended to the report.
@@ -179,5 +221,29 @@ impl From<crate::PositionError> for ConnectorError {
 impl From<crate::SecretError> for ConnectorError {
     fn from(error: crate::SecretError) -> Self {
         Self::new(ErrorKind::Auth, error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_denied_errors_are_named_auth() {
+        let auth = || ConnectorError::new(ErrorKind::Auth, "failed");
+        assert_eq!(auth().kind_name(), "misconfigured");
+        assert_eq!(auth().denied().kind_name(), "auth");
+        let outage = ConnectorError::new(ErrorKind::Unavailable, "failed").denied();
+        assert_eq!(outage.kind_name(), "unavailable");
+        assert!(!auth().with_source(outage).is_denied());
+    }
+
+    #[test]
+    fn denial_survives_wrapping_and_rewording() {
+        let auth = || ConnectorError::new(ErrorKind::Auth, "failed");
+        let wrapped = auth().with_source(auth().with_source(auth().denied()));
+        assert!(wrapped.is_denied());
+        assert!(wrapped.reworded("redacted").is_denied());
+        assert!(!auth().reworded("redacted").is_denied());
     }
 }

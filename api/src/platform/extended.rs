@@ -120,6 +120,10 @@ pub struct SourceStateExtension {
     /// and `began_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Value>,
+    /// Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
+    /// unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_kind: Option<String>,
 }
 
 /// A sink's status, as reported by its owner.
@@ -144,6 +148,10 @@ pub struct SinkStateExtension {
     /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
+    /// Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
+    /// unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_kind: Option<String>,
 }
 
 /// Dead letters from all nodes, ordered by sequence number within each node.

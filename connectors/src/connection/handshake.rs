@@ -17,7 +17,9 @@ use super::{
 /// start with a semicolon.
 pub(crate) fn connect_error(address: &str, hint: &str, error: io::Error) -> ConnectorError {
     let message = format!("cannot connect to `{address}`{hint}");
-    ConnectorError::new(connect_error_kind(&error), message).with_source(error)
+    ConnectorError::new(connect_error_kind(&error), message)
+        .denied()
+        .with_source(error)
 }
 
 /// Performs the TLS handshake with `host`, which errors show as `address`. `plaintext_hint` is the

@@ -194,7 +194,7 @@ async fn connect_via_proxy(proxy: &Intercept, address: Uri) -> Result<TcpStream,
 }
 
 /// Classifies a connection error. Returns `Auth` if a proxy rejected the credentials, so that they
-/// are reloaded.
+/// are reloaded. Callers therefore mark the error with [`ConnectorError::denied`].
 pub(crate) fn connect_error_kind(error: &dyn std::error::Error) -> ErrorKind {
     // hyper-util does not export these error types, so match on their text.
     let auth_failures = ["proxy authorization required", "credentials not accepted"];

@@ -158,7 +158,9 @@ impl WebAccess {
             .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             .map_err(|error| {
                 let message = format!("cannot connect to `{}`", display_url(url));
-                ConnectorError::new(connect_error_kind(&error), message).with_source(error)
+                ConnectorError::new(connect_error_kind(&error), message)
+                    .denied()
+                    .with_source(error)
             })
     }
 }

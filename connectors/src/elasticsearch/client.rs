@@ -252,7 +252,7 @@ impl ElasticsearchNode {
             message,
         );
         ElasticsearchTransportError {
-            error: error.with_source(describe_request_error(cause)),
+            error: error.denied().with_source(describe_request_error(cause)),
             is_connection_reset,
             is_encrypted: self.url.scheme() == "https",
         }
@@ -283,7 +283,8 @@ impl ElasticsearchResponse {
             message.push_str(": ");
             message.push_str(&error_body.error.describe());
         }
-        let error = ConnectorError::new(kind, message);
+        let is_denied = matches!(status.as_u16(), 401 | 403 | 407);
+        let error = ConnectorError::new(kind, message).denied_if(is_denied);
         let error = match status.as_u16() {
             401 => error.with_mend("check `username` and `password`, or `api_key`"),
             300..=399 | 404 | 405 => {

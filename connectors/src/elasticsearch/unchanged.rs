@@ -74,7 +74,8 @@ pub(super) async fn fetch_and_merge(
                 let message = format!(
                     "cannot fetch document `{id}` from `{index}` to fill in its unchanged fields: {description}"
                 );
-                return Err(ConnectorError::new(ErrorKind::Auth, message));
+                let is_denied = error.has_type("security_exception");
+                return Err(ConnectorError::new(ErrorKind::Auth, message).denied_if(is_denied));
             }
             // If the document does not exist, write it with the fields that are available.
             if let Some(source) = document.source {

@@ -47,7 +47,8 @@ pub(crate) fn response_error(
         ErrorKind::Rejected => ErrorKind::Auth,
         kind => kind,
     };
-    let redacted = ConnectorError::new(kind, credentials.redact(error.to_string()));
+    let redacted = ConnectorError::new(kind, credentials.redact(error.to_string()))
+        .denied_if(error.is_denied());
     match error.retry_after() {
         Some(wait) => redacted.with_retry_after(wait),
         None => redacted,

@@ -80,7 +80,9 @@ impl HttpSinkResponse {
             message.push_str("; ");
             message.push_str(remedy);
         }
-        let error = ConnectorError::new(kind, message);
+        let kind_in_body = self.json().and_then(|body| kind_by_error_code(&body));
+        let is_denied = is_denial(self.status) || kind_in_body == Some(ErrorKind::Auth);
+        let error = ConnectorError::new(kind, message).denied_if(is_denied);
         Some(
             match self.retry_after.or_else(|| self.retry_after_in_body()) {
                 Some(wait) => error.with_retry_after(wait),
@@ -216,6 +218,11 @@ impl HttpSinkResponse {
     pub(super) fn json(&self) -> Option<Value> {
         serde_json::from_slice(&self.body).ok()
     }
+}
+
+/// Returns whether a status rejects the credentials or their permissions.
+pub(super) fn is_denial(status: StatusCode) -> bool {
+    matches!(status.as_u16(), 401 | 403 | 407 | 419 | 440 | 498)
 }
 
 /// Returns a remedy for a status that affects every request.

@@ -25,6 +25,8 @@ const ZERO_BASED_ERRORS_FIELD: &str = "insertErrors";
 /// A failure reported in a response body.
 struct BodyFailure {
     kind: ErrorKind,
+    /// The status in the body, if any.
+    status: Option<StatusCode>,
     reason: String,
 }
 
@@ -50,7 +52,10 @@ impl HttpSinkResponse {
             }
             let overall = detect_failure(&document, sent);
             if let Some(failed) = overall.or_else(|| find_any_failure(&document, sent)) {
-                return Err(self.body_failure_error(failed.kind, &failed.reason));
+                // Without a status, only an authentication error code yields `Auth`.
+                let is_denied = failed.status.is_none_or(super::response::is_denial);
+                let error = self.body_failure_error(failed.kind, &failed.reason);
+                return Err(error.denied_if(is_denied));
             }
         } else if !self.truncated
             && let Some(kind) = failure_in_text(&self.body)
@@ -102,7 +107,7 @@ impl HttpSinkResponse {
 fn outcome(failed: Option<BodyFailure>, after: Option<Duration>) -> RecordOutcome {
     match failed {
         None => RecordOutcome::Written,
-        Some(BodyFailure { kind, reason }) => match kind {
+        Some(BodyFailure { kind, reason, .. }) => match kind {
             ErrorKind::Unavailable | ErrorKind::Throttled => RecordOutcome::Retry { reason, after },
             // The request as a whole was accepted, so this concerns the message, even for 401, 403
             // and 404.
@@ -120,6 +125,7 @@ pub(crate) fn outcome_from_reply(response: &[u8], message: &Message) -> RecordOu
         }
         Err(_) => failure_in_text(response).map(|kind| BodyFailure {
             kind,
+            status: None,
             reason: first_line(response)
                 .unwrap_or_else(|| "the reply is an error document".to_owned()),
         }),
@@ -261,7 +267,11 @@ fn detect_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
         reason.push_str(": ");
         reason.push_str(&detail);
     }
-    Some(BodyFailure { kind, reason })
+    Some(BodyFailure {
+        kind,
+        status,
+        reason,
+    })
 }
 
 /// Returns an error's message, or that of the first element in one of its arrays.

@@ -8,7 +8,7 @@ use krafka::{KrafkaError, error::ErrorCode};
 /// Converts a library error, adding the kind that tells the engine how to react and a remedy for
 /// the user.
 pub(super) fn connector_error(error: &KrafkaError) -> ConnectorError {
-    let connector = ConnectorError::new(kind(error), error.to_string());
+    let connector = ConnectorError::new(kind(error), error.to_string()).denied_if(is_denial(error));
     match error {
         KrafkaError::Broker { code, .. } => match remedy_for(*code) {
             Some(remedy) => connector.with_mend(remedy),
@@ -25,6 +25,21 @@ pub(super) fn fenced_as_retryable(error: ConnectorError) -> ConnectorError {
         ErrorKind::Fenced => ConnectorError::new(ErrorKind::Unavailable, error.to_string()),
         _ => error,
     }
+}
+
+/// Returns whether an `Auth` error is a rejection of the credentials or their permissions.
+fn is_denial(error: &KrafkaError) -> bool {
+    if let KrafkaError::Broker { code, .. } = error {
+        return !matches!(code, ErrorCode::UnsupportedSaslMechanism);
+    }
+    // The library uses one variant for rejected credentials and for TLS and SASL setup failures.
+    let text = error.to_string();
+    let patterns = [
+        "SASL authentication",
+        "OAUTHBEARER authentication",
+        "SCRAM server error",
+    ];
+    patterns.iter().any(|pattern| text.contains(pattern))
 }
 
 fn kind(error: &KrafkaError) -> ErrorKind {

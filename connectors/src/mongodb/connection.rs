@@ -178,10 +178,12 @@ impl MongodbConnection {
         let auth_error = |detail: &str| {
             let message =
                 format!("authentication failed for user `{user}` in database `{source}`{detail}");
-            ConnectorError::new(ErrorKind::Auth, message).with_mend(
-                "check `user` and `password`, and that `auth_source` is the database in which \
+            ConnectorError::new(ErrorKind::Auth, message)
+                .denied()
+                .with_mend(
+                    "check `user` and `password`, and that `auth_source` is the database in which \
                  the user is defined",
-            )
+                )
         };
         let failed = |failure| match failure {
             MongodbCommandError::Server(server_error) if !server_error.is_transient() => {
@@ -357,6 +359,7 @@ fn connect_error(host: &MongodbHost, hint: &str, error: io::Error) -> ConnectorE
         crate::connection::proxy::connect_error_kind(&error),
         message,
     )
+    .denied()
     .with_source(error)
 }
 

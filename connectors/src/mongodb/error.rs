@@ -121,7 +121,8 @@ impl MongodbServerError {
             73 => (ErrorKind::Auth, "check `database` and `collection`"),
             _ => (ErrorKind::Rejected, ""),
         };
-        let error = ConnectorError::new(kind, format!("{action} failed: {self}"));
+        let error = ConnectorError::new(kind, format!("{action} failed: {self}"))
+            .denied_if(matches!(self.code, 13 | 18 | 391 | 8000));
         if remedy.is_empty() {
             return error;
         }

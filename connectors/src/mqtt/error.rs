@@ -93,14 +93,14 @@ pub(super) fn connack_error(
             let message = format!(
                 "authentication with `{endpoint}` failed: the username or password is wrong or missing"
             );
-            ConnectorError::new(ErrorKind::Auth, message)
+            ConnectorError::new(ErrorKind::Auth, message).denied()
         }
         _ => {
             let message = format!(
                 "`{endpoint}` rejected the connection: {}",
                 describe_reason(&reason)
             );
-            ConnectorError::new(kind(code), message)
+            ConnectorError::new(kind(code), message).denied_if(is_denial(code))
         }
     }
 }
@@ -122,7 +122,12 @@ pub(super) fn disconnect_error(
         "`{endpoint}` closed the connection: {}",
         describe_reason(reason)
     );
-    ConnectorError::new(kind(reason.code), message)
+    ConnectorError::new(kind(reason.code), message).denied_if(is_denial(reason.code))
+}
+
+/// Returns whether a reason code means bad credentials, not authorized, or banned.
+pub(super) fn is_denial(code: u8) -> bool {
+    matches!(code, 0x86 | NOT_AUTHORIZED | 0x8a)
 }
 
 /// Returns the error kind for a reason code that ends a connection.

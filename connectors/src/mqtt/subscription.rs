@@ -91,7 +91,9 @@ pub(super) fn check_granted(
             text: None,
         });
         let message = format!("the broker rejected the subscription to `{filter}`: {reason}");
-        return Err(ConnectorError::new(ErrorKind::Auth, message));
+        // MQTT 3.1.1 has a single failure code, which brokers use for access control.
+        let is_denied = *code == 0x80 || error::is_denial(*code);
+        return Err(ConnectorError::new(ErrorKind::Auth, message).denied_if(is_denied));
     }
     let mut results = results;
     let downgraded = results.find(|(_, qos)| **qos < filters.qos);

@@ -69,6 +69,11 @@ impl MysqlSessionError {
 
 impl From<MysqlSessionError> for ConnectorError {
     fn from(error: MysqlSessionError) -> Self {
-        Self::new(error.kind(), error.to_string()).with_source(error)
+        // 1049 is an unknown database.
+        let is_misconfigured =
+            matches!(error, MysqlSessionError::Login(_)) || error.code() == Some(1049);
+        Self::new(error.kind(), error.to_string())
+            .denied_if(!is_misconfigured)
+            .with_source(error)
     }
 }

@@ -98,7 +98,10 @@ fn with_hint(error: MysqlSessionError) -> ConnectorError {
         }
         _ => return error.into(),
     };
-    ConnectorError::new(ErrorKind::Auth, error.to_string()).with_mend(fix)
+    let is_denied = matches!(error.code(), Some(1044 | 1045 | 1142 | 1143 | 1698));
+    ConnectorError::new(ErrorKind::Auth, error.to_string())
+        .denied_if(is_denied)
+        .with_mend(fix)
 }
 
 fn mark(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {

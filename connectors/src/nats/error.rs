@@ -44,7 +44,7 @@ pub(super) fn connect_error(servers: &str, error: &ConnectError) -> ConnectorErr
             format!("cannot connect to `{servers}`: {}", root_cause(error)),
         ),
     };
-    ConnectorError::new(kind, message)
+    ConnectorError::new(kind, message).denied()
 }
 
 /// Returns why the server's certificate was rejected, if that caused the error.
@@ -74,10 +74,13 @@ fn root_cause(error: &dyn std::error::Error) -> String {
 
 /// Converts an error reported by the server, keeping its message.
 pub(super) fn server_error(text: &str) -> ConnectorError {
+    let lowercase = text.to_ascii_lowercase();
+    let is_denied = lowercase.contains("permission") || lowercase.contains("auth");
     let error = ConnectorError::new(
         ErrorKind::Auth,
         format!("the server rejected the operation: {text}"),
-    );
+    )
+    .denied_if(is_denied);
     if text.contains("$JS.") {
         return error.with_mend("allow the user to publish to `$JS.API.>` and `$JS.ACK.>`");
     }

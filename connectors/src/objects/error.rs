@@ -75,7 +75,7 @@ pub(super) fn bucket_error(
             }
         },
     };
-    let converted = ConnectorError::new(connect_error_kind(error), message);
+    let converted = ConnectorError::new(connect_error_kind(error), message).denied();
     // The library's message contains the full URL, so keep only the root cause.
     match causes(error).last() {
         Some(last) => converted.with_source(last.to_string()),
@@ -153,7 +153,7 @@ fn classify_response(
         }
         _ => return response_error(ErrorKind::Unavailable),
     };
-    response_error(kind).with_mend(fix)
+    response_error(kind).denied().with_mend(fix)
 }
 
 #[cfg(test)]

@@ -89,7 +89,7 @@ async fn connect_any(
             settings.display_name,
             reports.join("; ")
         );
-        return Err(ConnectorError::new(errors[0].kind(), message));
+        return Err(errors[0].reworded(message));
     }
     let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
     Err(errors.pop().unwrap_or_else(no_hosts))
@@ -169,6 +169,7 @@ async fn connect_via_proxy(
                 crate::connection::proxy::connect_error_kind(&error),
                 message,
             )
+            .denied()
             .with_source(error)
         })
 }

@@ -49,6 +49,7 @@ impl From<tokio_postgres::Error> for SqlTransactionError {
                     is_row_level: fault != PgErrorCause::Table,
                     null_column,
                     kind: error_kind(db.code()),
+                    is_denied: is_denial(db.code().code()),
                     message: format_db_error(db),
                 })
             }
@@ -65,7 +66,8 @@ impl From<tokio_postgres::Error> for SqlTransactionError {
 pub(super) fn connector_error(error: tokio_postgres::Error) -> ConnectorError {
     if let Some(db) = error.as_db_error() {
         // Do not attach the original error: its detail may contain row values.
-        return ConnectorError::new(error_kind(db.code()), format_db_error(db));
+        return ConnectorError::new(error_kind(db.code()), format_db_error(db))
+            .denied_if(is_denial(db.code().code()));
     }
     let message = "the connection to PostgreSQL failed";
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
@@ -120,6 +122,11 @@ fn classify(code: &str, is_raised: bool, is_in_function: bool) -> PgErrorCause {
         // Exceptions from PL/pgSQL and other languages, and user-defined SQLSTATEs.
         _ => PgErrorCause::LikelyRow,
     }
+}
+
+/// Returns whether a SQLSTATE means invalid authorization or insufficient privilege.
+pub(super) fn is_denial(code: &str) -> bool {
+    code.starts_with("28") || code == "42501"
 }
 
 fn error_kind(state: &SqlState) -> ErrorKind {

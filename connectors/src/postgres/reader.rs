@@ -85,8 +85,7 @@ fn query_error(error: Error) -> ConnectorError {
         _ => return connector_error(error),
     };
     let message = format!("PostgreSQL error: {} ({code})", db.message());
-    let kind = connector_error(error).kind();
-    ConnectorError::new(kind, message).with_mend(remedy)
+    connector_error(error).reworded(message).with_mend(remedy)
 }
 
 impl PostgresReader {

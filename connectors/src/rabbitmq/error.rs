@@ -37,6 +37,7 @@ pub(super) fn connector_error(error: &Error, operation: &str) -> ConnectorError 
             )
         }
         code::ACCESS_REFUSED => new_error(ErrorKind::Auth, message)
+            .denied()
             .with_mend("grant the user the permission with `rabbitmqctl set_permissions`"),
         code::NOT_FOUND => new_error(ErrorKind::Auth, message)
             .with_mend("create the missing queue or exchange, or use a different name"),
@@ -62,6 +63,7 @@ pub(super) fn connector_error(error: &Error, operation: &str) -> ConnectorError 
             "it already exists with different arguments; match them, or use a different name",
         ),
         code::NOT_ALLOWED => new_error(ErrorKind::Auth, message)
+            .denied_if(text.contains("refused"))
             .with_mend("use a virtual host that exists and that the user may access"),
         _ => new_error(ErrorKind::Unavailable, message),
     }
@@ -75,6 +77,7 @@ pub(super) fn login_error(error: &Error, server: &str, hint: &str) -> ConnectorE
             code::ACCESS_REFUSED => {
                 let message = format!("`{server}` rejected the user name or password");
                 ConnectorError::new(ErrorKind::Auth, message)
+                    .denied()
                     .with_source(error.clone())
                     .with_mend(
                         "set `username` and `password` to valid credentials; `guest` can connect \

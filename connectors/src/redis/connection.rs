@@ -258,5 +258,6 @@ fn login_error(error_reply: &RedisErrorReply, endpoint: &str) -> ConnectorError 
     }
     let message = format!("`{endpoint}` rejected the username or password");
     ConnectorError::new(ErrorKind::Auth, message)
+        .denied()
         .with_mend("set `username` and `password` to the credentials of a Redis user")
 }

@@ -21,6 +21,11 @@ impl RedisErrorReply {
         }
     }
 
+    /// Returns whether the reply rejects the credentials or their permissions.
+    fn is_denial(&self) -> bool {
+        matches!(&*self.code, "NOAUTH" | "WRONGPASS" | "NOPERM" | "DENIED")
+    }
+
     /// Converts the reply into a connector error. `operation` describes the operation that failed.
     ///
     /// Source: `src/server.c` of Redis 7.0, which lists the shared errors.
@@ -82,7 +87,9 @@ impl RedisErrorReply {
                 return ConnectorError::new(ErrorKind::Unavailable, message);
             }
         };
-        ConnectorError::new(kind, format!("{operation} failed: {self}")).with_mend(hint)
+        ConnectorError::new(kind, format!("{operation} failed: {self}"))
+            .denied_if(self.is_denial())
+            .with_mend(hint)
     }
 }
 

@@ -34,6 +34,8 @@ pub(crate) struct AmbiguousSqlError {
     /// The table and column of a NOT NULL violation, if that is the error.
     pub(crate) null_column: Option<(String, String)>,
     pub(crate) kind: ErrorKind,
+    /// Whether the user lacks a privilege.
+    pub(crate) is_denied: bool,
     pub(crate) message: String,
 }
 
@@ -44,6 +46,7 @@ impl AmbiguousSqlError {
             is_row_level: false,
             null_column: None,
             kind: ErrorKind::Auth,
+            is_denied: false,
             message: format!(
                 "column `{column}` is NOT NULL, has no default and is not listed in `columns`; \
                  give it a default or add it to `columns`"
@@ -53,7 +56,7 @@ impl AmbiguousSqlError {
 
     /// Returns the error that pauses the sink if the table is at fault.
     pub(crate) fn to_error(&self) -> ConnectorError {
-        ConnectorError::new(self.kind, &self.message)
+        ConnectorError::new(self.kind, &self.message).denied_if(self.is_denied)
     }
 }
 

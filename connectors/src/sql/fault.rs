@@ -85,7 +85,7 @@ impl FaultAttribution {
             "{error}; no rows are being accepted, so the message is held until one is, for at most {} minutes",
             BLOCK_TIMEOUT.as_secs() / 60
         );
-        ConnectorError::new(error.kind(), message)
+        error.reworded(message)
     }
 }
 

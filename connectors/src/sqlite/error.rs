@@ -49,6 +49,7 @@ fn ambiguous_error(is_row_level: bool, message: String) -> AmbiguousSqlError {
         is_row_level,
         null_column: None,
         kind: ErrorKind::Auth,
+        is_denied: false,
         message,
     }
 }

@@ -178,6 +178,7 @@ impl SseListener {
             crate::connection::proxy::connect_error_kind(&error),
             message,
         )
+        .denied()
         .with_source(describe_request_error(error))
     }
 

@@ -60,6 +60,34 @@ async fn uses_first_writable_server() {
 }
 
 #[tokio::test]
+async fn distinguishes_wrong_password_from_missing_table() {
+    let server = PostgresTestServer::start();
+    let rules = server.data_dir().join("pg_hba.conf");
+    let old = fs::read_to_string(&rules).unwrap();
+    fs::write(&rules, format!("host all joe all scram-sha-256\n{old}")).unwrap();
+    server.psql("CREATE ROLE joe LOGIN PASSWORD 'right'; SELECT pg_reload_conf()");
+    let address = format!("127.0.0.1:{}", server.port());
+    for (connection, name, expected) in [
+        (format!("joe:wrong@{address}"), "auth", "28P01"),
+        // The errors of several hosts are combined into a new one.
+        (format!("joe:wrong@{address},{address}"), "auth", "28P01"),
+        (
+            format!("joe:right@{address}"),
+            "misconfigured",
+            "does not exist",
+        ),
+    ] {
+        let url = format!("postgres://{connection}/postgres");
+        let config = json!({"connection_string": url, "table": "t", "create_table": false});
+        let error = factory(&config).probe().await.unwrap_err();
+        let report = error.report();
+        assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
+        assert_eq!(error.kind_name(), name, "{report}");
+        assert!(report.contains(expected), "{report}");
+    }
+}
+
+#[tokio::test]
 async fn reports_wrong_address_or_password_with_hint() {
     let server = PostgresTestServer::start();
     server.psql("CREATE ROLE joe LOGIN PASSWORD 'right'");

@@ -171,6 +171,7 @@ async fn unusable_target_pauses_with_reason() {
     for (table, overrides, expected) in cases {
         let error = open_error(&config(shared(), &format!("{schema}.{table}"), overrides)).await;
         assert_eq!(error.kind(), ErrorKind::Auth, "{table}");
+        assert_eq!(error.kind_name(), "misconfigured", "{table}");
         assert!(
             error.report().contains(expected),
             "{table}: {}",
@@ -193,6 +194,7 @@ async fn unusable_target_pauses_with_reason() {
         let error = open_error(&config).await;
         assert_eq!(error.kind(), ErrorKind::Auth);
         assert!(error.report().contains(expected), "{}", error.report());
+        assert_eq!(error.is_denied(), expected == "42501");
     }
 }
 

@@ -334,8 +334,11 @@ impl SinkDelivery {
                 part.push(attempt);
             }
         }
-        self.status
-            .set_lane_error((self.index, self.lane), Some(error.report()));
+        self.status.set_lane_failure(
+            (self.index, self.lane),
+            Some(error.report()),
+            Some(error.kind_name()),
+        );
         self.dead_letter(dead_letters).await?;
         Ok(AttemptOutcome::Wait(
             error.retry_after().unwrap_or_default(),

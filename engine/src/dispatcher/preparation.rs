@@ -96,7 +96,8 @@ impl<'a> DependencyOutage<'a> {
             return Err(StopReason::failed(format!("{context}: {report}")));
         }
         let reason = format!("{context} yet: {report}");
-        tracing::warn!(workflow = %self.workflow, reason, "dependency unavailable; retrying");
+        let kind = error.kind_name();
+        tracing::warn!(workflow = %self.workflow, kind, reason, "dependency unavailable; retrying");
         self.status.set_reason(Some(reason));
         self.is_reported = true;
         let retry_after = error.retry_after().unwrap_or_default();

@@ -127,6 +127,18 @@ impl Workflow {
         self.shared.status.delivered()
     }
 
+    /// Returns the [kind](hermod_sdk::ConnectorError::kind_name) of the source's ongoing error, if
+    /// it has one and the kind is known.
+    pub fn source_error_kind(&self) -> Option<&'static str> {
+        self.shared.status.source_error_kind()
+    }
+
+    /// Returns the [kind](hermod_sdk::ConnectorError::kind_name) of each sink's ongoing error, in
+    /// status order. It is `None` if the sink has no error or the kind is unknown.
+    pub fn sink_error_kinds(&self) -> Vec<Option<&'static str>> {
+        self.shared.status.sink_error_kinds()
+    }
+
     /// Returns each sink's current flow control state, in status order.
     pub fn flows(&self) -> Vec<SinkFlow> {
         let flows = self.shared.flows.iter();

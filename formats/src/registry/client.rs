@@ -331,7 +331,7 @@ impl SchemaRegistryClient {
             "the schema registry at `{url}` rejected the request: {}",
             describe_error(status, &text)
         );
-        Err(ConnectorError::new(kind, message))
+        Err(ConnectorError::new(kind, message).denied())
     }
 }
 

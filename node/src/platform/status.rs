@@ -30,10 +30,12 @@ pub(super) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         trouble: engine_status.source.trouble.as_ref().map(to_api_problem),
     });
     source.more.report = report(workflow);
+    source.more.error_kind = workflow.source_error_kind().map(str::to_owned);
     status.source = Some(source);
     let more = workflow.delivered().into_iter().zip(workflow.flows());
+    let more = more.zip(workflow.sink_error_kinds());
     let sinks = engine_status.sinks.iter().zip(more);
-    let sinks = sinks.map(|(sink, (delivered, flow))| {
+    let sinks = sinks.map(|(sink, ((delivered, flow), error_kind))| {
         let mut sink = ExtendedSinkState::from(platform::SinkState {
             id: sink.id.to_string(),
             kind: sink.kind.to_owned(),
@@ -47,6 +49,7 @@ pub(super) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> Exten
         sink.more.breaker = Some(flow.breaker.as_str().to_owned());
         sink.more.batch_messages = Some(flow.batch_messages as u64);
         sink.more.paused = flow.is_paused;
+        sink.more.error_kind = error_kind.map(str::to_owned);
         sink
     });
     status.sinks = sinks.collect();

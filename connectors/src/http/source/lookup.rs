@@ -227,7 +227,7 @@ impl HttpLookup {
         let report = error
             .report()
             .replace(&display_url(&request.url), &template_url);
-        let redacted = ConnectorError::new(error.kind(), report);
+        let redacted = error.reworded(report);
         match error.retry_after() {
             Some(wait) => redacted.with_retry_after(wait),
             None => redacted,

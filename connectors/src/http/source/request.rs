@@ -182,6 +182,7 @@ impl PageClient {
                 crate::connection::proxy::connect_error_kind(&error),
                 message,
             )
+            .denied()
             .with_source(describe_request_error(error))
         };
         let mut response = request.send().await.map_err(failed)?;

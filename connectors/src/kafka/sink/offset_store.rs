@@ -268,6 +268,6 @@ async fn create_offset_topic(kafka: &Kafka, name: &str) -> Result<(), ConnectorE
             "kafka-topics.sh --create --topic {name} --partitions 1 --config cleanup.policy=compact"
         );
         let message = format!("cannot create the offset topic `{name}`: {error}");
-        ConnectorError::new(error.kind(), message).with_mend(remedy)
+        error.reworded(message).with_mend(remedy)
     })
 }

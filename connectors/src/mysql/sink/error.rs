@@ -56,6 +56,7 @@ pub(super) fn classify_error(error: Said, table: Option<&SqlTargetTable>) -> Sql
             _ => None,
         },
         kind: ErrorKind::Auth,
+        is_denied: matches!(code, 1142 | 1143 | 1370),
         message: with_hint(server_error(*code, *state, text)).report(),
     });
     SqlTransactionError::Rejected(SqlRowRejection {

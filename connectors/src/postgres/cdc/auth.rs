@@ -196,6 +196,7 @@ fn auth_error(message: &str) -> PgWireError {
         code: "28000".to_owned(),
         message: message.to_owned(),
         hint: String::new(),
+        is_local: true,
     })
 }
 

@@ -92,7 +92,7 @@ impl PgCdcEndpoint {
                 "cannot connect to any server of `{display_name}`: {}",
                 reports.join("; ")
             );
-            return Err(ConnectorError::new(errors[0].kind(), message));
+            return Err(errors[0].reworded(message));
         }
         let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
         Err(errors.pop().unwrap_or_else(no_hosts))

@@ -35,6 +35,8 @@ pub(super) struct PgErrorResponse {
     pub(super) message: String,
     /// The server's hint, or Hermod's own.
     pub(super) hint: String,
+    /// Whether Hermod itself aborted the login, so the server has rejected nothing.
+    pub(super) is_local: bool,
 }
 
 impl std::fmt::Display for PgErrorResponse {
@@ -71,6 +73,11 @@ impl PgErrorResponse {
                 .to_owned();
         }
         response
+    }
+
+    /// Returns whether the server rejected the credentials or their privileges.
+    fn is_denial(&self) -> bool {
+        !self.is_local && crate::postgres::error::is_denial(&self.code)
     }
 
     /// Returns the error kind, which determines how the engine reacts.
@@ -112,11 +119,12 @@ impl From<PgWireError> for ConnectorError {
             PgWireError::Io(_) => ErrorKind::Unavailable,
             PgWireError::Unexpected { .. } => ErrorKind::Internal,
         };
+        let is_denied = matches!(&error, PgWireError::Server(response) if response.is_denial());
         match error {
             PgWireError::Io(cause) => {
                 Self::new(kind, "the connection to PostgreSQL failed").with_source(cause)
             }
-            other => Self::new(kind, other.to_string()),
+            other => Self::new(kind, other.to_string()).denied_if(is_denied),
         }
     }
 }

@@ -86,6 +86,7 @@ async fn every_auth_method_works_with_and_without_tls() {
             .unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
         assert!(!error.report().contains("wrong"));
+        assert_eq!(error.kind_name(), "auth");
     }
     // Required channel binding works with SCRAM, and fails with a method that does not support it.
     let channel_binding = "sslmode=require&channel_binding=require";

@@ -34,7 +34,7 @@ pub(super) async fn run_ddl(
         .map_err(connector_error)?;
     let error = connector_error(error);
     let message = format!("cannot create or alter the table `{table}`: {error}");
-    let error = ConnectorError::new(error.kind(), message);
+    let error = error.reworded(message);
     if code != SqlState::INSUFFICIENT_PRIVILEGE {
         return Err(error);
     }
