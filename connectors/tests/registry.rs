@@ -329,3 +329,35 @@ fn detects_removed_and_newly_required_fields() {
     );
     assert!(breaking_changes(&before, &schema(&["a", "b", "c"], &["a"])).is_empty());
 }
+
+#[test]
+fn i10_invalid_addresses_are_not_quoted() {
+    let addresses = [
+        "ftp://joe:hunter2@host",
+        "https://joe:hunter2@host:port",
+        "nats://joe:hunter2,x@host",
+        "nats://:hunter2@host",
+        "joe:hunter2@host:9092",
+    ];
+    for entry in entries() {
+        // A secret may contain credentials.
+        let is_plain = |property: &Value| property["writeOnly"] != true;
+        let has_key = |key: &str| entry.schema["properties"].get(key).is_some_and(is_plain);
+        let mut keys = vec!["url", "endpoint", "addr", "brokers", "allowed_origins"];
+        if entry.name.ends_with("mongodb") {
+            keys.push("host");
+        }
+        for key in keys.into_iter().filter(|key| has_key(key)) {
+            for address in addresses {
+                let mut config = entry.example.clone();
+                config[key] = match key {
+                    "brokers" | "allowed_origins" => json!([address]),
+                    _ => json!(address),
+                };
+                let case = format!("{}: {key}: {address}", entry.name);
+                let problems = (entry.configure)(&config).expect_err(&case).to_string();
+                assert!(!problems.contains("hunter2"), "{case}: {problems}");
+            }
+        }
+    }
+}

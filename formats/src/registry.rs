@@ -35,6 +35,7 @@ pub(crate) const FORMAT: Format = Format::new(
 pub struct RegistryDecoding {
     /// The URL of the schema registry.
     #[schemars(with = "String", example = &"https://registry.example.com")]
+    #[serde(deserialize_with = "deserialize_url")]
     pub url: Url,
     /// The username or API key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -51,6 +52,7 @@ pub struct RegistryDecoding {
 pub struct RegistryEncoding {
     /// The URL of the schema registry.
     #[schemars(with = "String", example = &"https://registry.example.com")]
+    #[serde(deserialize_with = "deserialize_url")]
     pub url: Url,
     /// The username or API key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -94,6 +96,14 @@ impl RegisteredKind {
             Self::Protobuf => SchemaKind::Protobuf,
         }
     }
+}
+
+/// Deserializes a URL. Unlike the default, the error does not quote the value, which may contain a
+/// password (I10).
+fn deserialize_url<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Url, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    Url::parse(&text)
+        .map_err(|error| serde::de::Error::custom(format!("`url` is not a valid URL: {error}")))
 }
 
 fn check_access(url: &Url, password: Option<&Secret>, problems: &mut ConfigProblems) {

@@ -167,7 +167,8 @@ impl ElasticsearchOptions {
 
 fn parse_node_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text);
-    let url = url.map_err(|_| format!("`{text}` is not a valid URL; use `https://host:9200`"))?;
+    // I10: the value may contain a password, so the error does not quote it.
+    let url = url.map_err(|_| "is not a valid URL; use `https://host:9200`".to_owned())?;
     if !matches!(url.scheme(), "http" | "https") {
         let scheme = url.scheme();
         return Err(format!("scheme `{scheme}` is not `http` or `https`"));

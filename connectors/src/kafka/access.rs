@@ -74,8 +74,9 @@ impl KafkaAccess<'_> {
         }
         for (index, broker) in self.brokers.iter().enumerate() {
             let port = broker.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
-            if !matches!(port, Some(Ok(1..))) {
-                let message = format!("`{broker}` is not in the form `host:port`");
+            // I10: brokers appear in errors and logs, so they must not contain credentials.
+            if broker.contains('@') || !matches!(port, Some(Ok(1..))) {
+                let message = "is not in the form `host:port`";
                 problems.add(format!("/brokers/{index}"), message);
             }
         }

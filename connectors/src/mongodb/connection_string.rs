@@ -28,7 +28,8 @@ impl fmt::Display for MongodbHost {
 impl MongodbHost {
     /// Parses `host`, `host:port` or `[::1]:port`.
     pub(super) fn parse(text: &str, port: Option<u16>) -> Result<Self, String> {
-        let invalid = || format!("`{text}` is not a valid host; use `host` or `host:27017`");
+        // I10: the value may contain a password, so the error does not quote it.
+        let invalid = || "invalid host; use `host` or `host:27017`".to_owned();
         let (name, number) = match text.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             Some((name, "")) => (name, None),
             Some((name, rest)) => (name, Some(rest.strip_prefix(':').ok_or_else(invalid)?)),

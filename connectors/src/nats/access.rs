@@ -83,9 +83,11 @@ impl NatsConnectionConfig {
     }
 
     pub(super) fn check(&self, problems: &mut ConfigProblems) {
+        let has_credentials =
+            |server: &ServerAddr| server.has_user_pass() || server.password().is_some();
         match self.servers() {
             // I10: the URL appears in errors and logs, so it must not contain credentials.
-            Ok(servers) if servers.iter().any(ServerAddr::has_user_pass) => {
+            Ok(servers) if servers.iter().any(has_credentials) => {
                 let message = "must not contain a user or password; use `username` and `password`";
                 problems.add("/url", message);
             }
@@ -112,15 +114,14 @@ impl NatsConnectionConfig {
 
     /// Parses the server URLs.
     pub(super) fn servers(&self) -> Result<Vec<ServerAddr>, String> {
-        let invalid = |text: &str| {
-            format!("invalid URL `{text}`; use `nats://host:4222` or `tls://host:4222`")
-        };
+        // I10: the value may contain a password, so the error does not quote it.
+        let invalid = || "invalid URL; use `nats://host:4222` or `tls://host:4222`".to_owned();
         let parse_one = |text: &str| {
             let text = text.trim();
-            let server: ServerAddr = text.parse().map_err(|_| invalid(text))?;
+            let server: ServerAddr = text.parse().map_err(|_| invalid())?;
             match server.scheme() {
                 "nats" | "tls" if !server.host().is_empty() => Ok(server),
-                _ => Err(invalid(text)),
+                _ => Err(invalid()),
             }
         };
         self.url.split(',').map(parse_one).collect()

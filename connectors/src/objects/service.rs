@@ -169,10 +169,11 @@ impl ObjectTransportConfig {
 
 /// Parses and validates an endpoint URL.
 fn parse_endpoint(text: &str) -> Result<Url, String> {
+    // I10: the value may contain a password, so the error does not quote it.
     let url = Url::parse(text)
-        .map_err(|_| format!("invalid URL `{text}`; use `https://host` or `http://host:9000`"))?;
+        .map_err(|_| "invalid URL; use `https://host` or `http://host:9000`".to_owned())?;
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none_or(str::is_empty) {
-        return Err(format!("`{text}` is not an HTTP or HTTPS URL"));
+        return Err("is not an HTTP or HTTPS URL".to_owned());
     }
     // I10: the URL appears in errors and logs, so it must not contain credentials.
     if !url.username().is_empty() || url.password().is_some() {

@@ -117,10 +117,8 @@ impl ConnectorConfig for SseSinkConfig {
             if !is_origin(origin) {
                 problems.add(
                     format!("/allowed_origins/{at}"),
-                    format!(
-                        "`{origin}` is not a valid origin; specify only the scheme, host and port, \
-                     as in `https://shop.example.com`"
-                    ),
+                    "is not a valid origin; specify only the scheme, host and port, as in \
+                     `https://shop.example.com`",
                 );
             }
         }
