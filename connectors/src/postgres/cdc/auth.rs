@@ -108,7 +108,8 @@ impl PgLogin {
             let (kind, rest) = frame.body.split_first_chunk().ok_or_else(unexpected)?;
             let mut reply = BytesMut::new();
             match i32::from_be_bytes(*kind) {
-                0 if self.requires_channel_binding => return Err(channel_binding_error()),
+                // Fail before sending the password or its hash, as libpq does.
+                0 | 3 | 5 if self.requires_channel_binding => return Err(channel_binding_error()),
                 0 => return Ok(()),
                 3 => frontend::password_message(&self.password, &mut reply)?,
                 5 => {

@@ -115,3 +115,16 @@ async fn every_auth_method_works_with_and_without_tls() {
         "certified t"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn required_channel_binding_fails_before_the_password_is_sent() {
+    let (server, _directory) = start_with_auth();
+    // If the server received the wrong password, it would reject the login first.
+    for user in ["plain:wrong", "hashed:wrong"] {
+        let params = "sslmode=require&channel_binding=require";
+        let error = connect(&server, user, params).await.unwrap_err();
+        let report = error.report();
+        assert!(report.contains("channel_binding"), "{report}");
+        assert_eq!(error.kind_name(), "misconfigured");
+    }
+}
