@@ -111,6 +111,25 @@ impl<'a> PgConnectionFields<'a> {
             let message = "only applies when `sslmode` is `require`, `verify-ca` or `verify-full`";
             problems.add(pointer, message);
         }
+        let conflicting = [
+            ("/host", self.host.is_some()),
+            ("/user", self.user.is_some()),
+            ("/password", self.password.is_some()),
+            ("/dbname", self.dbname.is_some()),
+        ];
+        for (pointer, is_set) in conflicting {
+            if is_set && self.connection_string.is_some() {
+                problems.add(
+                    pointer,
+                    "cannot be combined with `connection_string`; set it there instead",
+                );
+            }
+        }
+        self.check_connectable(problems);
+    }
+
+    /// Reports only the problems that make every connection attempt fail.
+    pub(super) fn check_connectable(&self, problems: &mut ConfigProblems) {
         if self.sslmode == Some(PostgresTlsMode::VerifyCa)
             && self.ca_file().is_none()
             && self.connection_string.is_none()
@@ -119,25 +138,8 @@ impl<'a> PgConnectionFields<'a> {
              public CA; set it, or use `verify-full`";
             problems.add("/sslmode", message);
         }
-        let Some(text) = self.connection_string else {
-            return;
-        };
-        let conflicting = [
-            ("/host", self.host.is_some()),
-            ("/user", self.user.is_some()),
-            ("/password", self.password.is_some()),
-            ("/dbname", self.dbname.is_some()),
-        ];
-        for (pointer, is_set) in conflicting {
-            if is_set {
-                problems.add(
-                    pointer,
-                    "cannot be combined with `connection_string`; set it there instead",
-                );
-            }
-        }
         // A secret reference is resolved only when the connector is opened.
-        if let Some(text) = text.literal() {
+        if let Some(text) = self.connection_string.and_then(Secret::literal) {
             let parsed = conninfo::parse(text).map_err(|error| error.to_string());
             if let Err(message) = parsed.and_then(|pairs| ConninfoSettings::from_pairs(&pairs)) {
                 problems.add("/connection_string", message);

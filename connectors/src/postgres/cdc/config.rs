@@ -199,6 +199,8 @@ impl ConnectorConfig for PostgresCdcConfig {
                 "cannot be combined with `connection_string`; set only one of them",
             );
         }
+        // The full check would reject redundant settings that this source has always accepted.
+        self.connection_fields().check_connectable(problems);
         if let Some(name) = self.slot_name.as_deref()
             && !is_slot_name(name)
         {

@@ -128,3 +128,40 @@ async fn required_channel_binding_fails_before_the_password_is_sent() {
         assert_eq!(error.kind_name(), "misconfigured");
     }
 }
+
+#[test]
+fn check_rejects_only_settings_that_cannot_connect() {
+    let entry = crate::source("postgres_cdc").unwrap();
+    let url = "postgres://u:hunter2@h/d";
+    for (mut config, expected) in [
+        (
+            serde_json::json!({"connection_string": "hunter2"}),
+            Some("neither a URL"),
+        ),
+        (
+            serde_json::json!({"host": "h", "sslmode": "verify-ca"}),
+            Some("requires `sslrootcert`"),
+        ),
+        (
+            serde_json::json!({"connection_string": url, "user": "ignored"}),
+            None,
+        ),
+        (
+            serde_json::json!({"host": "h", "sslrootcert": "/ca.pem"}),
+            None,
+        ),
+    ] {
+        config["tables"] = serde_json::json!(["t"]);
+        let problems = entry
+            .configure(&config)
+            .err()
+            .map(|found| found.to_string());
+        assert_eq!(problems.is_some(), expected.is_some(), "{problems:?}");
+        let problems = problems.unwrap_or_default();
+        assert!(
+            problems.contains(expected.unwrap_or_default()),
+            "{problems}"
+        );
+        assert!(!problems.contains("hunter2"), "{problems}");
+    }
+}
