@@ -86,6 +86,7 @@ async fn every_auth_method_works_with_and_without_tls() {
             .unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Auth, "{}", error.report());
         assert!(!error.report().contains("wrong"));
+        assert_eq!(error.kind_name(), "auth");
     }
     // Required channel binding works with SCRAM, and fails with a method that does not support it.
     let channel_binding = "sslmode=require&channel_binding=require";
@@ -113,4 +114,54 @@ async fn every_auth_method_works_with_and_without_tls() {
         connect(&server, "certified", &cert_params).await.unwrap(),
         "certified t"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn required_channel_binding_fails_before_the_password_is_sent() {
+    let (server, _directory) = start_with_auth();
+    // If the server received the wrong password, it would reject the login first.
+    for user in ["plain:wrong", "hashed:wrong"] {
+        let params = "sslmode=require&channel_binding=require";
+        let error = connect(&server, user, params).await.unwrap_err();
+        let report = error.report();
+        assert!(report.contains("channel_binding"), "{report}");
+        assert_eq!(error.kind_name(), "misconfigured");
+    }
+}
+
+#[test]
+fn check_rejects_only_settings_that_cannot_connect() {
+    let entry = crate::source("postgres_cdc").unwrap();
+    let url = "postgres://u:hunter2@h/d";
+    for (mut config, expected) in [
+        (
+            serde_json::json!({"connection_string": "hunter2"}),
+            Some("neither a URL"),
+        ),
+        (
+            serde_json::json!({"host": "h", "sslmode": "verify-ca"}),
+            Some("requires `sslrootcert`"),
+        ),
+        (
+            serde_json::json!({"connection_string": url, "user": "ignored"}),
+            None,
+        ),
+        (
+            serde_json::json!({"host": "h", "sslrootcert": "/ca.pem"}),
+            None,
+        ),
+    ] {
+        config["tables"] = serde_json::json!(["t"]);
+        let problems = entry
+            .configure(&config)
+            .err()
+            .map(|found| found.to_string());
+        assert_eq!(problems.is_some(), expected.is_some(), "{problems:?}");
+        let problems = problems.unwrap_or_default();
+        assert!(
+            problems.contains(expected.unwrap_or_default()),
+            "{problems}"
+        );
+        assert!(!problems.contains("hunter2"), "{problems}");
+    }
 }
