@@ -1,36 +1,8 @@
-//! The destination of pushed messages.
+//! The data plane: [`push`] accepts messages over HTTP and gRPC, and [`sse`] serves the streams that
+//! sinks publish. Both share one [`state`], which includes the [`forward_budget`].
 
-use std::future::Future;
+pub(crate) mod state;
 
-use hermod_engine::{Ingress, SubmitError};
-use hermod_sdk::{Message, PushSource};
-
-/// Accepts messages for one push source. Cheap to clone.
-pub trait PushIngress: Clone + Send + Sync + 'static {
-    /// Returns the open source, which authenticates and parses requests.
-    fn source(&self) -> &dyn PushSource;
-
-    /// Sets each message's timestamp, and generates an ID if the sender did not provide one.
-    fn stamp(&self, _messages: &mut [Message]) {}
-
-    /// Submits messages, returning `Ok` only once all of them have reached the workflow's
-    /// acknowledgment level (I1).
-    fn submit(
-        &self,
-        messages: Vec<Message>,
-    ) -> impl Future<Output = Result<(), SubmitError>> + Send;
-}
-
-impl PushIngress for Ingress {
-    fn source(&self) -> &dyn PushSource {
-        &**Ingress::source(self)
-    }
-
-    fn stamp(&self, messages: &mut [Message]) {
-        Ingress::stamp(self, messages);
-    }
-
-    async fn submit(&self, messages: Vec<Message>) -> Result<(), SubmitError> {
-        Ingress::submit(self, messages).await
-    }
-}
+mod forward_budget;
+pub(crate) mod push;
+pub(crate) mod sse;

@@ -25,60 +25,49 @@
 //! All limits are in [`Options`] and [`ServerLimits`]. Each has a default, and none is disabled.
 
 mod access;
-mod access_policy;
 mod clock;
 mod code;
 mod compat;
-mod compression;
-mod connection;
+mod diagnostic;
+mod http;
 mod ingress;
-mod listener_roles;
 mod log_ring;
 mod mask;
 mod node;
 pub mod platform;
-mod problem;
-mod proxies;
-mod push;
 mod rest;
-mod router;
 mod schemas;
-mod secret;
 mod server;
-mod sse;
-mod tls;
 mod ui;
-mod url_path;
-mod worker;
 
 pub use access::{
-    FirstAdministratorError, PasswordError, SetupOffer, create_first_administrator, hash_password,
-    offer_setup,
+    AccessPolicy, FirstAdministratorError, PasswordError, SetupOffer, create_first_administrator,
+    hash_password, offer_setup,
 };
-pub use access_policy::AccessPolicy;
 pub use clock::{rfc3339, rfc3339_ms};
 pub use code::ErrorCode;
 #[doc(hidden)]
 pub use compat::*;
-pub use ingress::PushIngress;
+pub use http::accept::BindError;
+pub use http::options::{Options, ServerLimits};
+pub use http::proxies::{InvalidNetworkError, TrustedProxies};
+pub use http::tls::{Tls, TlsError, TlsFiles};
+pub use ingress::push::forward::{handle_forwarded, handle_or_forward};
 pub use log_ring::{LogLevel, LogLine, LogRing};
 pub use node::{
     EngineCounts, LeaseState, LogState, Node, PushSourceLocation, StoreState, WorkerCounts,
+    forwarded::{ForwardOutcome, ForwardedRequest, ForwardedResponse},
+    push_ingress::PushIngress,
+    sse_poll::{SseEventBatch, SsePollRequest, SsePollResponse, poll_local_stream},
 };
 pub use platform::Platform;
-pub use proxies::{InvalidNetworkError, TrustedProxies};
-pub use push::forward::{
-    ForwardOutcome, ForwardedRequest, ForwardedResponse, handle_forwarded, handle_or_forward,
-};
+pub use platform::secret_pointers::pointers as secret_pointers;
 pub use rest::{ApiError, ApiOptions, HstsOptions, RestApi, openapi};
 pub use schemas::{
     NewSchema, SchemaError, SchemaRegistration, check_schema, import_schemas, register_schema,
 };
-pub use secret::pointers as secret_pointers;
-pub use server::{BindError, ListenerOptions, Options, Server, ServerLimits};
-pub use sse::{SseEventBatch, SsePollRequest, SsePollResponse, poll_local_stream};
-pub use tls::{Tls, TlsError, TlsFiles};
-pub use ui::Ui;
-pub use worker::{
+pub use server::worker::{
     CallDirection, WORKER_PATH, WorkerGateway, begin_worker_connection, request_token_file,
 };
+pub use server::{ListenerOptions, Server};
+pub use ui::Ui;

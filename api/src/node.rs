@@ -1,11 +1,20 @@
-//! The interface between the server and its node.
+//! The interface between the server and its node: the [`Node`] trait, the destination of pushed
+//! messages, and the requests that nodes forward to each other.
+
+pub(crate) mod forwarded;
+pub(crate) mod push_ingress;
+pub(crate) mod sse_poll;
 
 use std::future::Future;
 
 use hermod_sdk::PushProtocol;
 use prometheus::Registry;
 
-use crate::{ForwardOutcome, ForwardedRequest, PushIngress, SsePollRequest, SsePollResponse};
+use self::{
+    forwarded::{ForwardOutcome, ForwardedRequest},
+    push_ingress::PushIngress,
+    sse_poll::{SsePollRequest, SsePollResponse},
+};
 
 /// State of the node's write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,36 +3,43 @@
 
 mod buffered;
 mod cluster;
+mod compat;
 mod connector;
 mod database;
 mod dead_letter;
 mod discovery;
+mod error;
 pub mod extended;
 mod history;
 mod job;
 mod message;
 mod payload;
+pub(crate) mod secret_pointers;
 mod sink_control;
 mod status;
 mod tap;
 mod trace;
 
+use std::path::Path;
+
 use async_trait::async_trait;
 use bytes::Bytes;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
+use hermod_storage::{AuditEntryDraft, ObjectKey};
 use serde_json::Value;
-use std::{path::Path, time::Duration};
 
-#[doc(hidden)]
-pub use crate::compat::platform::*;
+use crate::{ForwardedRequest, ForwardedResponse, LogRing};
+
+pub use crate::diagnostic::DocumentDiagnostic;
 pub use buffered::{
     BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery,
     ResendMessagesRequest, ResendMessagesResponse,
 };
-pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, StreamBacklog};
+pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, NodeInfo, StreamBacklog};
+#[doc(hidden)]
+pub use compat::*;
 pub use connector::{ConnectionTestResult, ConnectorDescriptor, ConnectorDirection};
-pub use database::{DatabaseChange, DatabaseEffect};
+pub use database::{DatabaseChange, DatabaseEffect, StoreConnectionSettings};
 pub use dead_letter::{
     DeadLetterActionResult, DeadLetterGroup, DeadLetterGroups, DeadLetterOriginView,
     DeadLetterPage, DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, DeadLetterView,
@@ -41,6 +48,7 @@ pub use dead_letter::{
 pub use discovery::{
     ConnectorFindingView, DatasetSampleRequest, DiscoveredDataset, DiscoveryResponse,
 };
+pub use error::{PlatformError, PlatformErrorKind};
 pub use history::{EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse};
 pub use job::{
     DeadLetterJob, DeadLetterJobOptions, DeadLetterJobRequest, JobAction, JobNodeProgress,
@@ -55,86 +63,6 @@ pub use status::{
 };
 pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
 pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};
-
-use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
-use hermod_storage::{AuditEntryDraft, ObjectKey};
-
-use crate::{ForwardedRequest, ForwardedResponse, LogRing};
-
-/// Information about this node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct NodeInfo {
-    /// The node's name in the cluster.
-    pub name: String,
-    /// Hermod version.
-    pub version: String,
-    /// `api`, `standalone` or `worker`.
-    pub mode: String,
-    /// Whether the node runs workflows.
-    pub runs_workflows: bool,
-}
-
-/// The metadata store configuration, as set by `--db-type` and `--db-conn`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "Database")]
-pub struct StoreConnectionSettings {
-    /// `raft`, `sqlite`, …
-    #[serde(rename = "type")]
-    pub kind: String,
-    /// The connection string, with the password masked (I10).
-    pub conn: String,
-}
-
-/// A validation error or warning for a document.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[schemars(rename = "ProblemAt")]
-pub struct DocumentDiagnostic {
-    /// JSON pointer to the value. Empty for the whole document.
-    pub pointer: String,
-    /// The problem and how to fix it. Never contains secrets (I10).
-    pub message: String,
-    /// Whether this is only a warning, so the document is still usable.
-    #[serde(default)]
-    pub warning: bool,
-}
-
-/// The category of a platform error, which determines the HTTP status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum PlatformErrorKind {
-    /// The resource does not exist. Maps to 404.
-    Missing,
-    /// The request conflicts with the current state. Maps to 409.
-    Conflict,
-    /// The request is invalid. Maps to 422.
-    Invalid,
-    /// Nothing was done, and the request can be retried shortly. Maps to 503.
-    Unavailable,
-    /// The outcome is unknown. Maps to 504.
-    Unknown,
-}
-
-/// An error from a platform operation.
-#[derive(Clone, Debug, thiserror::Error)]
-#[error("{message}")]
-pub struct PlatformError {
-    /// The error category.
-    pub kind: PlatformErrorKind,
-    /// The message returned to the client. Never contains payloads or secrets (I10).
-    pub message: String,
-    /// How long to wait before retrying.
-    pub retry_after: Option<Duration>,
-}
-
-impl PlatformError {
-    /// Creates an error.
-    pub fn new(kind: PlatformErrorKind, message: impl Into<String>) -> Self {
-        Self {
-            kind,
-            message: message.into(),
-            retry_after: None,
-        }
-    }
-}
 
 /// Reserves push paths and stream names between validation and saving. Dropping it releases the
 /// reservation.
@@ -252,7 +180,7 @@ pub trait Platform: Send + Sync + 'static {
             .iter()
             .find(|connector| connector.direction == direction && connector.kind == kind);
         found.map_or_else(Vec::new, |connector| {
-            crate::secret::pointers(&connector.schema, config)
+            secret_pointers::pointers(&connector.schema, config)
         })
     }
 

@@ -36,6 +36,7 @@ mod route;
 mod routes;
 mod schema;
 mod scope;
+pub(crate) mod secret;
 mod session;
 mod sessions;
 mod setting;
@@ -64,16 +65,17 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::pushed::IngressAddresses;
 use crate::{
     Platform, Ui,
     access::{LoginRateLimiter, PasswordError, PasswordService},
 };
 use cors::AllowedOrigins;
-pub use cors::HstsOptions;
 use login_audit::LoginAudit;
 use status_cache::WorkflowStatusCache;
 use validation::RequestValidators;
+
+pub(crate) use self::pushed::IngressAddresses;
+pub use cors::HstsOptions;
 
 /// Prefix of all API paths.
 pub(crate) const PREFIX: &str = "/api";
@@ -85,19 +87,6 @@ const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; style-src 'self' 'uns
 
 /// Maximum number of concurrent event streams.
 const MAX_EVENT_STREAMS: usize = 256;
-
-/// Keeps a connection from counting as idle until it is dropped.
-#[derive(Clone)]
-pub(crate) struct ConnectionBusyGuard(
-    #[expect(dead_code, reason = "held only for its `Drop`")] Arc<dyn Send + Sync>,
-);
-
-impl ConnectionBusyGuard {
-    /// Wraps a guard that is held while the connection is in use.
-    pub(crate) fn new(guard: impl Send + Sync + 'static) -> Self {
-        Self(Arc::new(guard))
-    }
-}
 
 /// Options for the REST API.
 #[derive(Clone, Debug)]

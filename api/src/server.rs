@@ -1,87 +1,34 @@
-//! The HTTP and gRPC server: listen addresses, limits and shared state.
+//! The server: binds the listeners, serves their connections, and dispatches each request to the
+//! ingress, the REST API, the probes or the worker gateway.
 
+mod connection;
 mod listener;
+mod listener_roles;
+mod probes;
 mod socket;
+mod state;
+pub(crate) mod worker;
 
-use std::{io, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use futures_util::future::join_all;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    ErrorCode, Node, RestApi, TrustedProxies,
-    connection::HttpServerState,
-    listener_roles::ListenerRoles,
-    push::{forward::ForwardBudget, grpc::GrpcIngressListener},
+    Node, RestApi, TrustedProxies,
+    http::{
+        accept::{BindError, listen},
+        options::{Options, ServerLimits},
+        tls::{self, Tls, TlsProfile},
+    },
+    ingress::{push::grpc::GrpcIngressListener, state::IngressState},
     rest::IngressAddresses,
-    router,
-    tls::{self, Tls, TlsProfile},
-    worker::WorkerGateway,
 };
 use listener::HttpListener;
-pub(crate) use listener::{ListenerContext, accept_tls};
+use listener_roles::ListenerRoles;
 use socket::ListenSocket;
-pub(crate) use socket::listen;
-
-/// Delay after a failed `accept`, for example when the process is out of file descriptors.
-pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
-
-/// Listen addresses, connection limit and timeouts of the server.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// Address to listen on. Port 0 picks a free port.
-    pub address: SocketAddr,
-    /// Address of the gRPC listener, conventionally port 50051. Port 0 picks a free port. Default:
-    /// none.
-    pub grpc: Option<SocketAddr>,
-    /// Maximum number of concurrent connections per address. Excess connections get a 503 (no
-    /// response for gRPC) and are closed. Default: 4,096. For gRPC this also limits concurrent
-    /// calls across all connections.
-    pub connections_max: usize,
-    /// Timeout for reading a request head, and for the first request on a connection to start.
-    /// Default: 75 s.
-    pub head_timeout: Duration,
-    /// Timeout for reading a request body. Default: 30 s.
-    pub body_timeout: Duration,
-    /// Grace period for in-flight requests during shutdown. Default: 5 s.
-    pub stop_timeout: Duration,
-}
-
-impl Options {
-    /// Creates options for `address` with the default limits.
-    pub fn new(address: SocketAddr) -> Self {
-        Self {
-            address,
-            grpc: None,
-            connections_max: 4096,
-            head_timeout: Duration::from_secs(75),
-            body_timeout: Duration::from_secs(30),
-            stop_timeout: Duration::from_secs(5),
-        }
-    }
-}
-
-/// Server limits in addition to those in [`Options`].
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ServerLimits {
-    /// Keep-alive timeout between requests, as long as the listener is not short of connections.
-    /// Default: 620 s. Load balancers keep idle connections for up to 600 s and must close first,
-    /// or they may send a request on a connection that is being closed.
-    pub idle_timeout: Duration,
-    /// Maximum number of concurrent stream readers. Excess readers get a 429. Default: 1,024.
-    pub readers_max: usize,
-}
-
-impl Default for ServerLimits {
-    fn default() -> Self {
-        Self {
-            idle_timeout: Duration::from_secs(620),
-            readers_max: 1024,
-        }
-    }
-}
+use state::HttpServerState;
+use worker::WorkerGateway;
 
 /// Listeners in addition to the address in [`Options`], along with TLS settings and trusted
 /// proxies.
@@ -101,61 +48,6 @@ pub struct ListenerOptions {
     pub proxies: TrustedProxies,
     /// Gateway for remote workers that can reach only the main address. Default: none.
     pub workers: Option<Arc<dyn WorkerGateway>>,
-}
-
-/// Error returned when the server cannot be set up.
-#[derive(Debug, thiserror::Error)]
-pub enum BindError {
-    /// The address is already in use.
-    #[error("address `{address}` is already in use by another process")]
-    InUse {
-        /// The listen address.
-        address: SocketAddr,
-    },
-    /// The address cannot be bound.
-    #[error("cannot listen on `{address}`: {source}")]
-    Unusable {
-        /// The listen address.
-        address: SocketAddr,
-        /// The underlying error.
-        source: io::Error,
-    },
-    /// Another process is listening on the Unix socket.
-    #[error("socket `{}` is already in use by another process", path.display())]
-    SocketInUse {
-        /// The socket path.
-        path: PathBuf,
-    },
-    /// The Unix socket cannot be created.
-    #[error("cannot listen on socket `{}`: {source}", path.display())]
-    SocketUnusable {
-        /// The socket path.
-        path: PathBuf,
-        /// The underlying error.
-        source: io::Error,
-    },
-    /// The server's metrics are already registered in the node's registry.
-    #[error("cannot register the server metrics: {0}")]
-    Metrics(#[from] prometheus::Error),
-    /// The service descriptors for gRPC reflection cannot be decoded.
-    #[error("cannot read the gRPC service descriptors: {reason}")]
-    Descriptors {
-        /// The underlying error.
-        reason: String,
-    },
-}
-
-impl BindError {
-    /// Returns the error code shown to operators.
-    pub fn code(&self) -> ErrorCode {
-        match self {
-            Self::InUse { .. } | Self::SocketInUse { .. } => ErrorCode::PortInUse,
-            Self::Unusable { .. }
-            | Self::SocketUnusable { .. }
-            | Self::Metrics(_)
-            | Self::Descriptors { .. } => ErrorCode::AddressUnusable,
-        }
-    }
 }
 
 /// A bound server. It serves no requests until [`Server::run`] is called.
@@ -214,7 +106,7 @@ impl<N: Node> Server<N> {
         node: Arc<N>,
         api: Option<RestApi>,
     ) -> Result<Self, BindError> {
-        let router = router::router(node.clone())?;
+        let router = probes::router(node.clone())?;
         let tls = match listener_options.tls {
             Some(tls) => Some((tls, tls::TlsMetrics::register(node.registry())?)),
             None => None,
@@ -251,22 +143,19 @@ impl<N: Node> Server<N> {
                 None,
             ));
         }
-        let readers = Arc::new(Semaphore::new(limits.readers_max));
         let shared = Arc::new(HttpServerState {
-            node,
+            ingress: Arc::new(IngressState::new(node, options.clone(), &limits)),
             router,
             api,
             options,
             limits,
             proxies: listener_options.proxies,
             workers: listener_options.workers,
-            forward_budget: ForwardBudget::new(),
-            readers,
         });
         let grpc = match shared.options.grpc {
             Some(address) => {
                 let tls = tls.as_ref().map(|(tls, _)| tls.clone());
-                Some(GrpcIngressListener::bind(address, tls, shared.clone()).await?)
+                Some(GrpcIngressListener::bind(address, tls, shared.ingress.clone()).await?)
             }
             None => None,
         };
@@ -323,13 +212,5 @@ impl<N: Node> Server<N> {
             }
         };
         tokio::join!(http, grpc, tls);
-    }
-}
-
-pub(crate) fn log_task_panic(result: Result<(), tokio::task::JoinError>) {
-    if let Err(error) = result
-        && error.is_panic()
-    {
-        tracing::error!(%error, "connection task panicked; other connections are unaffected");
     }
 }

@@ -13,7 +13,7 @@ use hyper::{
     header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, VARY},
 };
 
-use crate::compression::accepts_encoding;
+use crate::http::compression::accepts_encoding;
 
 /// The page served for every UI route.
 const INDEX_PAGE: &str = "index.html";

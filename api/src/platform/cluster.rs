@@ -1,4 +1,4 @@
-//! Cluster membership and on-disk backlogs.
+//! This node, cluster membership and on-disk backlogs.
 
 use std::time::Duration;
 
@@ -164,6 +164,19 @@ pub struct StreamBacklog {
     pub stranded: bool,
     /// Whether the backlog was declared lost.
     pub barred: bool,
+}
+
+/// Information about this node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct NodeInfo {
+    /// The node's name in the cluster.
+    pub name: String,
+    /// Hermod version.
+    pub version: String,
+    /// `api`, `standalone` or `worker`.
+    pub mode: String,
+    /// Whether the node runs workflows.
+    pub runs_workflows: bool,
 }
 
 #[cfg(test)]

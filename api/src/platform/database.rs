@@ -1,9 +1,7 @@
-//! Changes to the metadata store configuration.
+//! The metadata store configuration and changes to it.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use super::StoreConnectionSettings;
 
 /// The effect of a database configuration change on the existing state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -54,4 +52,15 @@ impl DatabaseChange {
             warnings: Vec::new(),
         }
     }
+}
+
+/// The metadata store configuration, as set by `--db-type` and `--db-conn`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Database")]
+pub struct StoreConnectionSettings {
+    /// `raft`, `sqlite`, …
+    #[serde(rename = "type")]
+    pub kind: String,
+    /// The connection string, with the password masked (I10).
+    pub conn: String,
 }

@@ -14,8 +14,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::ConnectorFindingView;
+
+// Former names, for programs written against released versions.
 #[doc(hidden)]
-pub use crate::compat::platform_extended::*;
+pub use self::{
+    ConnectionTestExtension as ProbeMore, DeadLetterGroupExtension as GroupMore,
+    ExtendedConnectionTestResult as Probe, ExtendedDeadLetter as DeadLetter,
+    ExtendedDeadLetterGroup as LetterGroup, ExtendedDeadLetterGroups as LetterGroups,
+    ExtendedDeadLetterJob as Job, ExtendedDeadLetterPage as DeadLetterPage,
+    ExtendedJobNodeProgress as JobPart, ExtendedReplayedDeadLetter as ReplayOf,
+    ExtendedSinkState as SinkState, ExtendedSourceState as SourceState,
+    ExtendedWorkflowStatus as WorkflowStatus, JobNodeProgressExtension as PartMore,
+    ReplayedDeadLetterExtension as ReplayMore, SinkStateExtension as SinkMore,
+    SourceStateExtension as SourceMore, WithExtension as Extended,
+};
 
 /// A released type together with its extension fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,8 +7,8 @@ use hermod_sdk::{Message, Operation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{DocumentDiagnostic, EncodedPayload, PayloadTextEncoding};
-use crate::mask;
+use super::{EncodedPayload, PayloadTextEncoding};
+use crate::{diagnostic::DocumentDiagnostic, mask};
 
 /// A message rendered for display. Long messages are truncated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

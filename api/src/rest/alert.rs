@@ -21,7 +21,7 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::{ErrorCode, problem::HttpProblem};
+use crate::{ErrorCode, http::problem::HttpProblem};
 
 /// A request to silence an alert.
 #[derive(Deserialize, JsonSchema)]
@@ -203,7 +203,7 @@ pub(crate) async fn validate_setting(
     };
     let setting_errors = setting_errors.into_iter().flatten();
     let errors: Vec<_> = setting_errors
-        .map(|error| crate::platform::DocumentDiagnostic {
+        .map(|error| crate::diagnostic::DocumentDiagnostic {
             pointer: format!("/value{}", error.pointer),
             message: error.message,
             warning: false,

@@ -10,7 +10,7 @@ use super::{
     dto::{AuditPage, AuditView, TrimAuditRequest, TrimAuditResponse},
     request::{ApiRequest, ApiResponse},
 };
-use crate::{clock::rfc3339_ms, problem::HttpProblem};
+use crate::{clock::rfc3339_ms, http::problem::HttpProblem};
 
 fn view(entry: &AuditEntry) -> AuditView {
     AuditView {

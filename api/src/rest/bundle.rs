@@ -15,13 +15,12 @@ use super::{
     error::{conflict, invalid, invalid_at},
     request::{ApiRequest, ApiResponse},
     schema::ensure_cluster_support,
+    secret,
     workflow::{self, strip_read_only},
 };
 use crate::{
-    platform::{ConnectorDirection, DocumentDiagnostic},
-    problem::HttpProblem,
+    diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::ConnectorDirection,
     schemas::import_schemas,
-    secret,
 };
 
 /// The source and sink lists of a bundle.

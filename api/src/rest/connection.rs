@@ -15,13 +15,13 @@ use super::{
     error::{conflict, invalid, invalid_at, not_found, precondition_failed},
     filter::list_filtered,
     request::{ApiRequest, ApiResponse, etag},
-    resources,
+    resources, secret,
 };
 use crate::{
     clock::rfc3339_ms,
-    platform::{ConnectorDirection, DatasetSampleRequest, DocumentDiagnostic},
-    problem::HttpProblem,
-    secret,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
+    platform::{ConnectorDirection, DatasetSampleRequest},
 };
 
 /// Fields that the API adds to responses and ignores in requests.

@@ -9,7 +9,7 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::{LogLevel, platform::ConnectorDirection, problem::HttpProblem};
+use crate::{LogLevel, http::problem::HttpProblem, platform::ConnectorDirection};
 
 pub(crate) async fn list(
     shared: Arc<ApiContext>,

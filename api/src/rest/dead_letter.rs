@@ -12,8 +12,8 @@ use super::{
     workflow::redact::{may_see_payloads, redact_for_caller},
 };
 use crate::{
+    http::problem::HttpProblem,
     platform::{DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, EncodedPayload},
-    problem::HttpProblem,
 };
 
 pub(crate) async fn list(

@@ -15,7 +15,7 @@ use super::{
     error::{forbidden, invalid},
     request::ApiRequest,
 };
-use crate::{platform::DocumentDiagnostic, problem::HttpProblem};
+use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem};
 
 /// A source or sink that is about to be saved.
 pub(super) type ChangedPart<'a> = (&'a ObjectKey, &'a Map<String, Value>);

@@ -16,11 +16,9 @@ use super::{
     dto::UnpagedList,
     error::{invalid, not_found},
     request::{ApiRequest, ApiResponse},
-};
-use crate::{
-    problem::HttpProblem,
     secret::{self, mask_sealed},
 };
+use crate::http::problem::HttpProblem;
 
 /// A user's draft of a workflow.
 #[derive(Serialize, JsonSchema)]

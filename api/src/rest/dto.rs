@@ -11,7 +11,8 @@ use serde_json::{Map, Value};
 
 use crate::{
     LogLine,
-    platform::{ClusterOverview, ConnectorDescriptor, DocumentDiagnostic, StreamBacklog},
+    diagnostic::DocumentDiagnostic,
+    platform::{ClusterOverview, ConnectorDescriptor, StreamBacklog},
 };
 
 pub(crate) use document::{

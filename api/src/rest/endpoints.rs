@@ -3,10 +3,7 @@
 use serde_json::Value;
 
 use super::{ApiContext, error::invalid};
-use crate::{
-    platform::{DocumentDiagnostic, EndpointClaim},
-    problem::HttpProblem,
-};
+use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::EndpointClaim};
 
 /// Claims the endpoints of a bundle. Hold the claim until the bundle has been saved.
 ///

@@ -5,13 +5,13 @@ use std::time::Duration;
 use hermod_storage::{StoreError, StoreErrorKind, registry};
 use hyper::StatusCode;
 
-use super::request::etag;
+use super::{request::etag, secret::PrepareSecretsError};
 use crate::{
     ErrorCode,
     access::PasswordError,
-    platform::{self, DocumentDiagnostic, PlatformErrorKind},
-    problem::HttpProblem,
-    secret::PrepareSecretsError,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
+    platform::{self, PlatformErrorKind},
 };
 
 /// Default `Retry-After`, for errors that do not specify one.

@@ -15,7 +15,7 @@ use super::{
     stream::{self, EventProducer, StreamControl, event},
     workflow::redact::{Redact, may_see_payloads},
 };
-use crate::{LogLevel, LogRing, problem::HttpProblem};
+use crate::{LogLevel, LogRing, http::problem::HttpProblem};
 
 /// Maximum number of log lines sent at once. The rest are reported as missed.
 const MAX_LOG_LINES: usize = 200;

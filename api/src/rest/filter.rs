@@ -13,7 +13,7 @@ use super::{
     request::ApiRequest,
     route::{ParameterKind, QueryParameter},
 };
-use crate::problem::HttpProblem;
+use crate::http::problem::HttpProblem;
 
 const fn parameter(
     name: &'static str,

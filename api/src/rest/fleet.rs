@@ -18,7 +18,7 @@ use super::{
     request::{ApiRequest, ApiResponse, etag},
     workflow::WorkflowViewContext,
 };
-use crate::{clock::rfc3339_ms, problem::HttpProblem};
+use crate::{clock::rfc3339_ms, http::problem::HttpProblem};
 
 fn view(
     shared: &ApiContext,

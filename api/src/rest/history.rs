@@ -20,8 +20,8 @@ use super::{
     workflow::redact::redact_for_caller,
 };
 use crate::{
+    http::problem::HttpProblem,
     platform::{EventQuery, MetricsHistoryQuery},
-    problem::HttpProblem,
 };
 
 /// Default time range, used if `from_ms` is omitted.

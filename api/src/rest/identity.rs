@@ -17,7 +17,7 @@ use crate::{
     access::{
         API_TOKEN_PREFIX, constant_time_eq, derive_csrf_token, hash_token, is_token, is_username,
     },
-    problem::HttpProblem,
+    http::problem::HttpProblem,
 };
 
 /// The session cookie. Its value is `USERNAME:TOKEN`.

@@ -16,11 +16,11 @@ use super::{
     workflow::redact::redact_for_caller,
 };
 use crate::{
+    http::problem::HttpProblem,
     platform::{
         self, DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterSelection, JobAction, JobState,
         extended::ExtendedDeadLetterJob,
     },
-    problem::HttpProblem,
 };
 
 /// Decodes a job for display. Returns `None` for an unreadable job written by a newer version.

@@ -16,7 +16,7 @@ use super::{
     filter::tags,
     request::{ApiRequest, ApiResponse},
 };
-use crate::problem::HttpProblem;
+use crate::http::problem::HttpProblem;
 
 /// The tags in use, with the number of objects that have each one.
 #[derive(Serialize, JsonSchema)]

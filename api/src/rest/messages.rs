@@ -10,8 +10,8 @@ use super::{
     request::{ApiRequest, ApiResponse},
 };
 use crate::{
+    http::problem::HttpProblem,
     platform::{MessageQuery, ResendMessagesRequest},
-    problem::HttpProblem,
 };
 
 pub(crate) async fn list(

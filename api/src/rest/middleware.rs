@@ -24,13 +24,17 @@ use hyper::{
 use serde_json::Value;
 
 use super::{
-    ApiContext, ConnectionBusyGuard, cors,
+    ApiContext, cors,
     error::{forbidden, invalid, malformed, not_found, unauthenticated},
     request::{ApiCaller, ApiRequest, CallerCredential},
     route::{ApiRoute, ParameterKind, QueryParameter, RouteAccess},
     scope,
 };
-use crate::{ErrorCode, access::constant_time_eq, problem::HttpProblem, proxies::RequestPeer};
+use crate::{
+    ErrorCode,
+    access::constant_time_eq,
+    http::{busy_guard::ConnectionBusyGuard, problem::HttpProblem, proxies::RequestPeer},
+};
 
 /// Maximum number of bytes drained from a body that the route does not use.
 const MAX_DRAINED_BYTES: usize = 64 << 10;

@@ -33,10 +33,11 @@ use super::{
 use crate::{
     ErrorCode,
     access::{constant_time_eq, generate_token},
-    problem::HttpProblem,
+    http::problem::HttpProblem,
 };
 use provider::OidcProviderMetadata;
 use settings::OidcSettings;
+
 pub(crate) use settings::check;
 
 /// Name of the setting.

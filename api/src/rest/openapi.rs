@@ -7,7 +7,7 @@ use super::{
     dto::{ID_PATTERN, ProblemDetailsSchema},
     route::{ApiRoute, MakeSchema, ParameterKind, QueryParameter, RouteAccess, SuccessResponse},
 };
-use crate::sse;
+use crate::ingress::sse;
 
 fn generator(serialize: bool) -> SchemaGenerator {
     let settings = SchemaSettings::draft2020_12().with(|settings| {

@@ -14,7 +14,7 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::problem::HttpProblem;
+use crate::http::problem::HttpProblem;
 
 /// The document fields that the overview needs.
 #[derive(Default, Deserialize)]

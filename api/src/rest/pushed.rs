@@ -21,8 +21,8 @@ use super::{
 use crate::{
     ErrorCode, ForwardedRequest,
     access::hex_encode,
-    problem::HttpProblem,
-    push::{forward, path},
+    http::problem::HttpProblem,
+    ingress::push::{forward, path},
 };
 
 /// The dedicated ingress addresses, with the ports that were actually bound.

@@ -14,11 +14,14 @@ use hyper::{
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
-use super::{ConnectionBusyGuard, error::not_found, scope::TokenScopes};
+use super::{error::not_found, scope::TokenScopes};
 use crate::{
     ErrorCode,
-    compression::{accepts_encoding, gzip},
-    problem::{HttpProblem, build_response},
+    http::{
+        busy_guard::ConnectionBusyGuard,
+        compression::{accepts_encoding, gzip},
+        problem::{HttpProblem, build_response},
+    },
 };
 
 /// Responses shorter than this, in bytes, are not compressed.

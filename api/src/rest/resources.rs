@@ -13,12 +13,11 @@ use super::{
     connection::{config_schema, object_kind},
     error::invalid,
     request::ApiRequest,
+    secret::{self, SecretDestination},
 };
 use crate::{
-    AccessPolicy,
-    platform::{ConnectorDirection, DocumentDiagnostic},
-    problem::HttpProblem,
-    secret::{self, SecretDestination},
+    AccessPolicy, diagnostic::DocumentDiagnostic, http::problem::HttpProblem,
+    platform::ConnectorDirection,
 };
 
 /// A resource used by a document, and whether the stored version already uses it in the same way.

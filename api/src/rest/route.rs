@@ -10,7 +10,7 @@ use super::{
     ApiContext,
     request::{ApiRequest, ApiResponse},
 };
-use crate::problem::HttpProblem;
+use crate::http::problem::HttpProblem;
 
 /// Who may use a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

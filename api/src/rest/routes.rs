@@ -4,6 +4,7 @@ mod database;
 
 use std::{future::Future, sync::Arc};
 
+use hermod_alerts::{Alert, AlertNotification, AlertRules};
 use hyper::Method;
 
 use super::{
@@ -44,11 +45,9 @@ use super::{
     user,
     workflow::{self, SnapshotRequest},
 };
-use database::{DatabaseDraft, PendingDatabase};
-use hermod_alerts::{Alert, AlertNotification, AlertRules};
-
 use crate::{
     LogLine,
+    http::problem::HttpProblem,
     platform::{
         BufferedMessagePage, BufferedMessageView, ConnectorDescriptor, ConnectorDirection,
         DatabaseChange, DeadLetterActionResult, DeadLetterReplayRequest, DeadLetterSelection,
@@ -60,8 +59,8 @@ use crate::{
             ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
         },
     },
-    problem::HttpProblem,
 };
+use database::{DatabaseDraft, PendingDatabase};
 
 const NO_CONTENT: SuccessResponse = SuccessResponse::Empty(204);
 

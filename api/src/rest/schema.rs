@@ -18,8 +18,8 @@ use super::{
 };
 use crate::{
     clock::rfc3339_ms,
-    platform::DocumentDiagnostic,
-    problem::HttpProblem,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
     schemas::{NewSchema, SchemaError, check_schema, register_schema},
 };
 

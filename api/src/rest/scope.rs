@@ -13,7 +13,7 @@ use super::{
     route::{ApiRoute, RouteAccess},
     routes,
 };
-use crate::problem::HttpProblem;
+use crate::http::problem::HttpProblem;
 
 /// The area that every token may access, so that callers can look up their own identity.
 const UNSCOPED_AREA: &str = "me";

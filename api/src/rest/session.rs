@@ -26,7 +26,7 @@ use crate::{
     access::{
         administrator, constant_time_eq, derive_csrf_token, generate_token, hash_token, is_username,
     },
-    problem::HttpProblem,
+    http::problem::HttpProblem,
 };
 
 /// The name under which setup attempts are rate-limited. It is not a valid username.

@@ -11,7 +11,7 @@ use super::{
     identity::{is_expired, token_id},
     request::{ApiCaller, ApiRequest, ApiResponse, CallerCredential},
 };
-use crate::{clock::rfc3339_ms, problem::HttpProblem};
+use crate::{clock::rfc3339_ms, http::problem::HttpProblem};
 
 pub(crate) async fn list(
     shared: Arc<ApiContext>,

@@ -12,10 +12,9 @@ use super::{
     dto::{SaveSettingRequest, SettingView, UnpagedList},
     error::{invalid_at, precondition_failed},
     request::{ApiRequest, ApiResponse, etag},
+    secret::mask_sealed,
 };
-use crate::{
-    AccessPolicy, clock::rfc3339_ms, mask::is_credential, problem::HttpProblem, secret::mask_sealed,
-};
+use crate::{AccessPolicy, clock::rfc3339_ms, http::problem::HttpProblem, mask::is_credential};
 
 fn view(entity: &RegistryEntity) -> SettingView {
     let mut value = entity.document.get("value").cloned().unwrap_or(Value::Null);

@@ -14,8 +14,8 @@ use super::{
     request::{ApiRequest, ApiResponse},
 };
 use crate::{
+    http::problem::HttpProblem,
     platform::{PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest},
-    problem::HttpProblem,
 };
 
 /// Maximum number of attempts when concurrent updates conflict.

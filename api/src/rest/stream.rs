@@ -15,12 +15,15 @@ use tokio::{
 };
 
 use super::{
-    ApiContext, ConnectionBusyGuard,
+    ApiContext,
     request::{ApiRequest, ApiResponse},
 };
 use crate::{
     ErrorCode,
-    problem::{HttpProblem, build_response},
+    http::{
+        busy_guard::ConnectionBusyGuard,
+        problem::{HttpProblem, build_response},
+    },
 };
 
 /// Interval between polls. Faster changes are coalesced into the latest state.

@@ -12,8 +12,8 @@ use super::{
     stream::{self, EventProducer, StreamControl, event},
 };
 use crate::{
+    http::problem::HttpProblem,
     platform::{PlatformErrorKind, TapCount, TapEnd, TapPollResponse, TapQuery},
-    problem::HttpProblem,
 };
 
 /// How long the workflow's node may be unresponsive before the tap ends.

@@ -16,7 +16,7 @@ use crate::{
     ErrorCode,
     access::{API_TOKEN_PREFIX, generate_token, hash_token},
     clock::rfc3339_ms,
-    problem::HttpProblem,
+    http::problem::HttpProblem,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;

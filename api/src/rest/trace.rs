@@ -12,7 +12,7 @@ use super::{
     error::invalid,
     request::{ApiRequest, ApiResponse},
 };
-use crate::{ErrorCode, platform::SampleMessageInput, problem::HttpProblem};
+use crate::{ErrorCode, http::problem::HttpProblem, platform::SampleMessageInput};
 
 /// Maximum number of concurrent traces (I9).
 pub(crate) const MAX_CONCURRENT_TRACES: usize = 2;

@@ -20,8 +20,8 @@ use super::{
 use crate::{
     ErrorCode,
     access::{constant_time_eq, hash_token},
-    platform::DocumentDiagnostic,
-    problem::HttpProblem,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
 };
 
 /// Number of recovery codes issued.

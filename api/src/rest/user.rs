@@ -14,7 +14,7 @@ use super::{
     page::paginate,
     request::{ApiRequest, ApiResponse, etag},
 };
-use crate::{access::is_username, clock::rfc3339_ms, problem::HttpProblem};
+use crate::{access::is_username, clock::rfc3339_ms, http::problem::HttpProblem};
 
 fn view(user: User, version: Revision, created_ms: u64, changed_ms: u64) -> UserView {
     UserView {

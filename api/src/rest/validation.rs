@@ -6,7 +6,7 @@ use jsonschema::Validator;
 use serde_json::{Value, json};
 
 use super::{openapi, route::ApiRoute};
-use crate::platform::DocumentDiagnostic;
+use crate::diagnostic::DocumentDiagnostic;
 
 /// Maximum number of errors reported for one body.
 const MAX_ERRORS: usize = 50;

@@ -31,12 +31,11 @@ use super::{
     filter::list_filtered,
     request::{ApiRequest, ApiResponse},
     resources,
+    secret::mask_sealed,
 };
 use crate::{
-    clock::rfc3339_ms,
-    platform::{DocumentDiagnostic, extended::ExtendedWorkflowStatus},
-    problem::HttpProblem,
-    secret::mask_sealed,
+    clock::rfc3339_ms, diagnostic::DocumentDiagnostic, http::problem::HttpProblem,
+    platform::extended::ExtendedWorkflowStatus,
 };
 use checks::{
     claim_endpoints, endpoint_conflicts, findings, reject_errors, stored_findings,

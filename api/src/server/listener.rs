@@ -13,23 +13,21 @@ use hyper::StatusCode;
 use tokio::{task::JoinSet, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::{ACCEPT_RETRY_DELAY, log_task_panic, socket::ListenSocket};
+use super::{
+    connection,
+    listener_roles::ListenerRoles,
+    socket::ListenSocket,
+    state::{HttpServerState, ListenerContext},
+};
 use crate::{
     ErrorCode, Node,
-    connection::{self, ClientTransport, HttpServerState},
-    listener_roles::ListenerRoles,
-    problem::HttpProblem,
-    tls::{HandshakeOutcome, Tls, TlsProfile, perform_handshake},
+    http::{
+        accept::{ACCEPT_RETRY_DELAY, log_task_panic},
+        problem::HttpProblem,
+        tls::{Tls, TlsProfile},
+        transport::ClientTransport,
+    },
 };
-
-/// State shared by all connections of one listener.
-pub(crate) struct ListenerContext {
-    pub(crate) routes: ListenerRoles,
-    /// TLS configuration and profile, if the listener uses TLS.
-    pub(crate) tls: Option<(Tls, TlsProfile)>,
-    /// Whether the listener is short of connections, in which case idle ones are closed early.
-    pub(crate) is_under_pressure: AtomicBool,
-}
 
 /// Accepts HTTP connections on one socket.
 pub(super) struct HttpListener {
@@ -123,41 +121,6 @@ impl HttpListener {
                 connection::serve(stream, peer, (shared, context), stop).await;
             }
         });
-    }
-}
-
-impl ListenerContext {
-    /// Performs the TLS handshake if the listener uses TLS. Returns `None` if the connection was
-    /// not established.
-    pub(crate) async fn establish(
-        &self,
-        stream: ClientTransport,
-        stop: &CancellationToken,
-    ) -> Option<ClientTransport> {
-        match (stream, &self.tls) {
-            (ClientTransport::Tcp(stream), Some((tls, purpose))) => {
-                accept_tls(tls, *purpose, stream, stop).await
-            }
-            (stream, _) => Some(stream),
-        }
-    }
-}
-
-/// Performs the TLS handshake on a newly accepted connection. Returns `None` if it did not succeed.
-pub(crate) async fn accept_tls(
-    tls: &Tls,
-    purpose: TlsProfile,
-    stream: tokio::net::TcpStream,
-    stop: &CancellationToken,
-) -> Option<ClientTransport> {
-    let handshake = perform_handshake(tls.config(purpose), stream);
-    match stop.run_until_cancelled(handshake).await? {
-        HandshakeOutcome::Secure(stream) => Some(ClientTransport::Tls(stream)),
-        HandshakeOutcome::Plaintext(stream) => {
-            connection::linger(ClientTransport::Tcp(stream)).await;
-            None
-        }
-        HandshakeOutcome::Closed => None,
     }
 }
 

@@ -2,15 +2,14 @@
 
 use std::{
     fs, io,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr},
     os::unix::fs::{FileTypeExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
 use tokio::net::{TcpListener, UnixListener, UnixSocket, UnixStream};
 
-use super::BindError;
-use crate::connection::ClientTransport;
+use crate::http::{accept::BindError, transport::ClientTransport};
 
 /// Only the owner and the group may connect.
 const MODE: u32 = 0o660;
@@ -84,15 +83,4 @@ impl Drop for ListenSocket {
             tracing::debug!(%error, "socket file was already removed");
         }
     }
-}
-
-/// Binds `address` and returns the listener with the actual local address.
-pub(crate) async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), BindError> {
-    let unusable = |source: io::Error| match source.kind() {
-        io::ErrorKind::AddrInUse => BindError::InUse { address },
-        _ => BindError::Unusable { address, source },
-    };
-    let listener = TcpListener::bind(address).await.map_err(unusable)?;
-    let address = listener.local_addr().map_err(unusable)?;
-    Ok((listener, address))
 }

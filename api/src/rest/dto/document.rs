@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::ID_PATTERN;
-use crate::platform::{DocumentDiagnostic, extended::ExtendedWorkflowStatus};
+use crate::{diagnostic::DocumentDiagnostic, platform::extended::ExtendedWorkflowStatus};
 
 /// A source or sink.
 #[derive(JsonSchema)]

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use url::{Host, Url};
 
-use crate::platform::DocumentDiagnostic;
+use crate::diagnostic::DocumentDiagnostic;
 
 /// The setting, with its secret decrypted.
 #[derive(Clone, Deserialize)]

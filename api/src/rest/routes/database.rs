@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
+    http::problem::HttpProblem,
     platform::{DatabaseChange, StoreConnectionSettings},
-    problem::HttpProblem,
     rest::{
         ApiContext,
         request::{ApiRequest, ApiResponse},

@@ -6,8 +6,8 @@ use hermod_alerts::NOTIFICATION_SETTING;
 use serde_json::Value;
 
 use crate::{
-    platform::DocumentDiagnostic,
-    problem::HttpProblem,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
     rest::{error::invalid, oidc},
 };
 

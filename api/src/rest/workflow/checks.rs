@@ -4,13 +4,13 @@ use hermod_storage::registry::{auxiliary_sinks, lookup_sources};
 use serde_json::{Map, Value};
 
 use crate::{
-    platform::{DocumentDiagnostic, EndpointClaim},
-    problem::HttpProblem,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
+    platform::{EndpointClaim, secret_pointers::join_pointer},
     rest::{
         ApiContext, connection::errors_only, endpoints, error::invalid, request::ApiRequest,
         resources,
     },
-    secret::join_pointer,
 };
 
 /// Returns all errors and warnings for a workflow document, with pointers into it.

@@ -10,8 +10,8 @@ use crate::LogLine;
 const TRUSTED_TARGETS: &[&str] = &[
     "hermod_storage",
     "hermod_wal",
-    "hermod_api::server",
-    "hermod_api::tls",
+    "crate::server",
+    "crate::http::tls",
     "hermod::data_log",
     "hermod::node",
     "hermod::platform::dock",

@@ -1,0 +1,158 @@
+//! Push ingress: reads a request, has the source parse it, submits the messages and responds.
+//!
+//! `POST /api/webhooks/{path}` is the hot path, with no per-request lock, task or middleware.
+//! GraphQL takes the same path with a different response format. gRPC has its own port. A request
+//! for a source on another node is forwarded, at most once.
+
+pub(crate) mod forward;
+pub(crate) mod grpc;
+pub(crate) mod path;
+
+mod body;
+mod response;
+
+use axum::body::Body;
+use bytes::Bytes;
+use hermod_sdk::{Message, PushProtocol, PushRequest, TraceContext};
+use hyper::{Method, Response, body::Incoming};
+
+use crate::{
+    ErrorCode, Node, PushIngress, http::problem::HttpProblem, ingress::state::IngressState,
+};
+
+/// The outcome of a request that was not rejected.
+enum PushRequestOutcome {
+    /// Stored locally. Holds the response body.
+    Accepted(String),
+    /// A `HEAD` or `OPTIONS` request that only checks whether the source exists.
+    Probed(Response<Body>),
+    /// Forwarded. Holds the other node's response.
+    Forwarded(Box<Response<Body>>),
+}
+
+/// Handles one push request over HTTP.
+pub(crate) async fn handle<N: Node>(
+    shared: &IngressState<N>,
+    protocol: PushProtocol,
+    request: hyper::Request<Incoming>,
+) -> Response<Body> {
+    match process(shared, protocol, request).await {
+        Ok(PushRequestOutcome::Accepted(text)) => response::success(text),
+        Ok(PushRequestOutcome::Probed(response)) => response,
+        Ok(PushRequestOutcome::Forwarded(response)) => *response,
+        Err(problem) => {
+            let status = problem.status().as_u16();
+            tracing::debug!(status, ?protocol, "rejected push request");
+            response::failure(protocol, problem)
+        }
+    }
+}
+
+async fn process<N: Node>(
+    shared: &IngressState<N>,
+    protocol: PushProtocol,
+    request: hyper::Request<Incoming>,
+) -> Result<PushRequestOutcome, HttpProblem> {
+    let (head, body) = request.into_parts();
+    let Some(path) = path::source_path(protocol, head.uri.path()) else {
+        return Err(body::close_if_unread(
+            &body,
+            response::source_not_found(protocol),
+        ));
+    };
+    let mut ingress = shared.node.intake(protocol, &path);
+    if ingress.is_none() {
+        // Boxed, so that the rare forwarding path does not enlarge the future of every request.
+        let located = Box::pin(forward::locate_source(&*shared.node, protocol, &path)).await;
+        ingress = located.map_err(|problem| body::close_if_unread(&body, problem))?;
+    }
+    let Some(ingress) = ingress else {
+        let forwarded = Box::pin(forward::forward_http(shared, protocol, &path, &head, body));
+        return forwarded
+            .await
+            .map(Box::new)
+            .map(PushRequestOutcome::Forwarded);
+    };
+    if let Some(response) = response::probe_response(&head.method) {
+        return Ok(PushRequestOutcome::Probed(response));
+    }
+    if head.method != Method::POST {
+        return Err(body::close_if_unread(
+            &body,
+            response::method_not_allowed(protocol),
+        ));
+    }
+    let limit = ingress.source().body_bytes_max();
+    let body = body::read(&head.headers, body, limit, shared.options.body_timeout).await?;
+    let request = PushRequest {
+        method: &head.method,
+        path: &path,
+        query: head.uri.query().unwrap_or_default(),
+        headers: &head.headers,
+    };
+    let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
+    let result = ingest_or_wait(&*shared.node, protocol, &ingress, &request, body, reply);
+    result.await.map(PushRequestOutcome::Accepted)
+}
+
+/// Ingests a request. If the workflow is restarting after an update, waits for it, because some
+/// clients never retry.
+async fn ingest_or_wait<N: Node, T>(
+    node: &N,
+    protocol: PushProtocol,
+    ingress: &N::Intake,
+    request: &PushRequest<'_>,
+    body: Bytes,
+    reply: impl Fn(&[Message]) -> T,
+) -> Result<T, HttpProblem> {
+    let result = ingest(ingress, request, body.clone(), &reply).await;
+    // A draining workflow has stored nothing, so retrying is safe.
+    let is_draining = |problem: &HttpProblem| problem.code() == ErrorCode::Draining;
+    if !result.as_ref().is_err_and(is_draining) {
+        return result;
+    }
+    match Box::pin(node.starting(protocol, request.path)).await {
+        Some(restarted) => ingest(&restarted, request, body, &reply).await,
+        None => result,
+    }
+}
+
+/// Copies the request's trace context to its messages.
+fn propagate_trace_context(request: &PushRequest<'_>, messages: &mut [Message]) {
+    let header = |name| request.headers.get(name)?.to_str().ok();
+    let Some(context) =
+        header(TraceContext::HEADER).filter(|text| TraceContext::parse(text).is_some())
+    else {
+        return;
+    };
+    let state = header(TraceContext::STATE);
+    for message in messages {
+        message.set_header(TraceContext::HEADER, context.to_owned());
+        if let Some(state) = state {
+            message.set_header(TraceContext::STATE, state.to_owned());
+        }
+    }
+}
+
+/// Has the source parse a request and submits the messages. Returns the reply only after they are
+/// acknowledged.
+async fn ingest<I: PushIngress, T>(
+    ingress: &I,
+    request: &PushRequest<'_>,
+    body: Bytes,
+    reply: impl FnOnce(&[Message]) -> T,
+) -> Result<T, HttpProblem> {
+    let mut messages = ingress
+        .source()
+        .accept(request, body)
+        .map_err(response::rejected)?;
+    propagate_trace_context(request, &mut messages);
+    ingress.stamp(&mut messages);
+    let reply = reply(&messages);
+    // I1: report success only after the workflow's acknowledgment level has been reached.
+    ingress
+        .submit(messages)
+        .await
+        .map_err(response::submit_failed)?;
+    Ok(reply)
+}

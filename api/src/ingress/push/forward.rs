@@ -1,0 +1,159 @@
+//! Forwards a request, unchanged and at most once, to the node that runs its source, and relays the
+//! response.
+
+mod outcome;
+mod owner;
+
+use std::time::Duration;
+
+use axum::body::Body;
+use hermod_sdk::PushProtocol;
+use hyper::{
+    Method, Response, StatusCode,
+    body::{Body as _, Incoming},
+    http::request::Parts,
+};
+
+use super::{body, response};
+use crate::{
+    ErrorCode, ForwardOutcome, ForwardedRequest, ForwardedResponse, Node, PushSourceLocation,
+    http::problem::HttpProblem,
+    ingress::{forward_budget, state::IngressState},
+    node::forwarded::end_to_end_headers,
+};
+
+pub use self::owner::handle_forwarded;
+
+/// Maximum size of a forwarded body. The owning node enforces the source's own limit, which may be
+/// lower.
+pub(crate) const MAX_BODY_BYTES: usize = 16 << 20;
+
+/// Deadline for the owning node, if the client does not set one.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Extra time to wait for the response, so that the owning node times out first.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// `Retry-After` while a workflow is moving or its owner is unknown.
+const MOVE_RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Handles a request that did not arrive at the source's own endpoint, either locally or by
+/// forwarding it.
+///
+/// # Cancel safety
+/// If the future is dropped, it is unknown whether the messages were stored.
+pub async fn handle_or_forward<N: Node>(node: &N, request: ForwardedRequest) -> ForwardedResponse {
+    let protocol = request.protocol;
+    let result = async {
+        let is_local = node.intake(protocol, &request.path).is_some()
+            || locate_source(node, protocol, &request.path)
+                .await?
+                .is_some();
+        if is_local {
+            return Ok(handle_forwarded(node, request).await);
+        }
+        send(node, request).await
+    };
+    match result.await {
+        Ok(reply) => reply,
+        Err(problem) => {
+            ForwardedResponse::from_response(response::failure(protocol, problem)).await
+        }
+    }
+}
+
+/// Forwards an HTTP request to the node that runs its source.
+pub(super) async fn forward_http<N: Node>(
+    shared: &IngressState<N>,
+    protocol: PushProtocol,
+    path: &str,
+    head: &Parts,
+    body: Incoming,
+) -> Result<Response<Body>, HttpProblem> {
+    if head.method != Method::POST {
+        return Err(body::close_if_unread(
+            &body,
+            response::method_not_allowed(protocol),
+        ));
+    }
+    // Without a declared length, reserve the maximum.
+    let expected = body.size_hint().exact().unwrap_or(MAX_BODY_BYTES as u64);
+    let expected = usize::try_from(expected).map_or(MAX_BODY_BYTES, |n| n.min(MAX_BODY_BYTES));
+    let reservation = shared.forward_budget.reserve(expected);
+    let mut reservation = reservation.map_err(|problem| body::close_if_unread(&body, problem))?;
+    let timeout = shared.options.body_timeout;
+    let body = body::read(&head.headers, body, MAX_BODY_BYTES, timeout).await?;
+    // Release the unused reservation before the potentially slow call to the other node.
+    forward_budget::shrink(&mut reservation, body.len());
+    let request = ForwardedRequest {
+        protocol,
+        path: path.to_owned(),
+        method: head.method.as_str().to_owned(),
+        query: head.uri.query().unwrap_or_default().to_owned(),
+        headers: end_to_end_headers(&head.headers),
+        body,
+        deadline_ms: TIMEOUT.as_millis() as u64,
+    };
+    let reply = send(&*shared.node, request).await?;
+    reply.into_response().ok_or_else(invalid_response)
+}
+
+/// Locates a source that is not running on this node. Returns `None` if another node may have it,
+/// or its ingress if it has since started here.
+pub(super) async fn locate_source<N: Node>(
+    node: &N,
+    protocol: PushProtocol,
+    path: &str,
+) -> Result<Option<N::Intake>, HttpProblem> {
+    match node.whereabouts(protocol, path).await {
+        PushSourceLocation::Elsewhere => Ok(node.starting(protocol, path).await),
+        PushSourceLocation::Nowhere if node.is_stopped(protocol, path) => Err(response::stopped()),
+        PushSourceLocation::Nowhere => Err(response::source_not_found(protocol)),
+        // Clients do not retry after a 404.
+        PushSourceLocation::Unknown => Err(owner_unknown(MOVE_RETRY_AFTER)),
+    }
+}
+
+fn owner_unknown(retry_after: Duration) -> HttpProblem {
+    let detail = "no node is known to be running the workflow, which is starting, moving or has failed; no \
+     messages were stored";
+    HttpProblem::new(
+        ErrorCode::Unavailable,
+        StatusCode::SERVICE_UNAVAILABLE,
+        detail,
+    )
+    .retry_after(Some(retry_after))
+}
+
+/// Forwards a request and waits for the response.
+pub(super) async fn send<N: Node>(
+    node: &N,
+    request: ForwardedRequest,
+) -> Result<ForwardedResponse, HttpProblem> {
+    let protocol = request.protocol;
+    let limit = Duration::from_millis(request.deadline_ms) + GRACE;
+    let unavailable = StatusCode::SERVICE_UNAVAILABLE;
+    match tokio::time::timeout(limit, node.forward(request)).await {
+        Ok(ForwardOutcome::Answer(reply)) => Ok(reply),
+        Ok(ForwardOutcome::Nobody) => Err(response::source_not_found(protocol)),
+        Ok(ForwardOutcome::OwnerUnknown { retry_after }) => Err(owner_unknown(retry_after)),
+        Ok(ForwardOutcome::OwnerUnreachable) => {
+            let detail = "the node that runs the workflow is unreachable; no messages were stored";
+            Err(
+                HttpProblem::new(ErrorCode::NodeUnavailable, unavailable, detail)
+                    .retry_after(Some(MOVE_RETRY_AFTER)),
+            )
+        }
+        // I1, I7: a missing response is neither a success nor a rejection.
+        Ok(ForwardOutcome::OutcomeUnknown) | Err(_) => Err(response::outcome_unknown(
+            "the node that runs the workflow did not respond; the messages may have been stored",
+        )),
+    }
+}
+
+/// Returns the error for an unparseable response. The messages may have been stored.
+pub(super) fn invalid_response() -> HttpProblem {
+    response::outcome_unknown(
+        "the node that runs the workflow returned an invalid response; the messages may have been stored",
+    )
+}

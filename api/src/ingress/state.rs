@@ -1,0 +1,29 @@
+//! State shared by all push requests and stream readers.
+
+use std::sync::Arc;
+
+use tokio::sync::Semaphore;
+
+use super::forward_budget::ForwardBudget;
+use crate::{Options, ServerLimits};
+
+/// The node and the limits that the ingress of all listeners shares.
+pub(crate) struct IngressState<N> {
+    pub(super) node: Arc<N>,
+    pub(super) options: Options,
+    /// Memory budget for request bodies forwarded to other nodes.
+    pub(super) forward_budget: ForwardBudget,
+    /// Limits the number of concurrent SSE clients.
+    pub(super) readers: Arc<Semaphore>,
+}
+
+impl<N> IngressState<N> {
+    pub(crate) fn new(node: Arc<N>, options: Options, limits: &ServerLimits) -> Self {
+        Self {
+            node,
+            options,
+            forward_budget: ForwardBudget::new(),
+            readers: Arc::new(Semaphore::new(limits.readers_max)),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Locates the secrets in a document by its JSON Schema (I10).
+
+use serde_json::Value;
+
+/// Maximum schema nesting depth. Connector schemas have three or four levels.
+const MAX_DEPTH: usize = 16;
+
+/// Returns pointers to the values in a document that its schema marks as `writeOnly`.
+pub fn pointers(schema: &Value, document: &Value) -> Vec<String> {
+    let mut found = Vec::new();
+    SecretFinder {
+        root: schema,
+        found: &mut found,
+    }
+    .visit(schema, document, "", 0);
+    found.sort();
+    found.dedup();
+    found
+}
+
+struct SecretFinder<'a> {
+    root: &'a Value,
+    found: &'a mut Vec<String>,
+}
+
+impl SecretFinder<'_> {
+    fn visit(&mut self, schema: &Value, value: &Value, pointer: &str, depth: usize) {
+        if depth > MAX_DEPTH {
+            return;
+        }
+        if schema.get("writeOnly") == Some(&Value::Bool(true)) {
+            self.found.push(pointer.to_owned());
+            return;
+        }
+        if let Some(target) = schema.get("$ref").and_then(Value::as_str)
+            && let Some(target) = target
+                .strip_prefix('#')
+                .and_then(|at| self.root.pointer(at))
+        {
+            self.visit(target, value, pointer, depth + 1);
+        }
+        for name in ["anyOf", "oneOf", "allOf"] {
+            let branches = schema.get(name).and_then(Value::as_array);
+            for branch in branches.into_iter().flatten() {
+                self.visit(branch, value, pointer, depth + 1);
+            }
+        }
+        match value {
+            Value::Object(fields) => {
+                for (name, field) in fields {
+                    let declared = schema.get("properties").and_then(|all| all.get(name));
+                    let child_schema = declared.or_else(|| schema.get("additionalProperties"));
+                    if let Some(child_schema) = child_schema {
+                        self.visit(child_schema, field, &join_pointer(pointer, name), depth + 1);
+                    }
+                }
+            }
+            Value::Array(items) => {
+                if let Some(child_schema) = schema.get("items") {
+                    for (at, item) in items.iter().enumerate() {
+                        self.visit(child_schema, item, &format!("{pointer}/{at}"), depth + 1);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Appends an escaped key to a JSON pointer.
+pub(crate) fn join_pointer(pointer: &str, name: &str) -> String {
+    format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"))
+}

@@ -1,0 +1,388 @@
+//! Finds, encrypts and masks the secrets in connector configurations (I10).
+//!
+//! A literal secret is encrypted before it is stored and is never returned; it appears as
+//! `{"$secret": "set"}`. Sending that placeholder back, or omitting the value, keeps the stored
+//! secret. References (`${env:NAME}`, `${file:PATH}`) are not secrets, and are stored and shown
+//! unchanged. A stored secret is kept only while its [`SecretDestination`] stays the same.
+
+mod destination;
+
+use hermod_storage::ObjectKey;
+use serde_json::{Map, Value, json};
+
+use crate::{
+    diagnostic::DocumentDiagnostic,
+    platform::{ConnectorDirection, Platform, PlatformError},
+};
+
+pub(crate) use destination::SecretDestination;
+
+/// The single key of an encrypted value.
+const SEALED: &str = "$sealed";
+
+/// The single key of the placeholder shown for a secret.
+const PLACEHOLDER: &str = "$secret";
+
+fn single_field<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+    let fields = value.as_object().filter(|fields| fields.len() == 1)?;
+    fields.get(name)
+}
+
+/// Returns whether a value is a reference, which is not itself a secret.
+fn is_reference(value: &Value) -> bool {
+    let text = value.as_str().unwrap_or_default();
+    let inside = text
+        .strip_prefix("${")
+        .and_then(|text| text.strip_suffix('}'));
+    inside.is_some_and(|inside| inside.starts_with("env:") || inside.starts_with("file:"))
+}
+
+/// Returns whether a value contains an encrypted value at any depth.
+fn contains_sealed(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => {
+            fields.contains_key(SEALED) || fields.values().any(contains_sealed)
+        }
+        Value::Array(items) => items.iter().any(contains_sealed),
+        _ => false,
+    }
+}
+
+/// An error preparing a document's secrets for storage.
+#[derive(Debug)]
+pub(crate) enum PrepareSecretsError {
+    /// The document is invalid.
+    Invalid(Vec<DocumentDiagnostic>),
+    /// Encryption or decryption failed.
+    Platform(PlatformError),
+}
+
+impl From<PlatformError> for PrepareSecretsError {
+    fn from(error: PlatformError) -> Self {
+        Self::Platform(error)
+    }
+}
+
+/// Prepares a document for storage: encrypts literal secrets, and fills in omitted or masked ones
+/// from the previous version.
+pub(crate) fn prepare(
+    platform: &dyn Platform,
+    direction: ConnectorDirection,
+    owner: &ObjectKey,
+    document: &mut Map<String, Value>,
+    before: Option<&Map<String, Value>>,
+) -> Result<(), PrepareSecretsError> {
+    let kind = text(document, "type").to_owned();
+    let mut config = document.remove("config").unwrap_or_else(|| json!({}));
+    expand_pairs(platform, direction, &kind, &mut config);
+    let mut problems = Vec::new();
+    let mut problem = |at: &str, message: &str| {
+        problems.push(DocumentDiagnostic {
+            pointer: format!("/config{at}"),
+            message: message.to_owned(),
+            warning: false,
+        });
+    };
+    // Only the node may create encrypted values. A submitted one could be another secret, moved to
+    // a place where it would be revealed.
+    if contains_sealed(&config) {
+        problem(
+            "",
+            "contains the reserved key `$sealed`, which cannot be used in documents",
+        );
+        document.insert("config".to_owned(), config);
+        return Err(PrepareSecretsError::Invalid(problems));
+    }
+    // Stored secrets are not carried over to a different connector type.
+    let old = before.filter(|before| text(before, "type") == kind);
+    let mut old = old.and_then(|before| before.get("config")).cloned();
+    if let Some(old) = &mut old {
+        expand_pairs(platform, direction, &kind, old);
+    }
+    let old = old.as_ref();
+    if let Some(old) = old {
+        let secrets = platform.secret_pointers(direction, &kind, old);
+        for pointer in &secrets {
+            if is_same_item(&config, old, pointer, &secrets) {
+                carry_over(&mut config, old, pointer);
+            }
+        }
+    }
+    let secrets = platform.secret_pointers(direction, &kind, &config);
+    let submitted = config.clone();
+    for pointer in &secrets {
+        let Some(value) = config.pointer_mut(pointer) else {
+            continue;
+        };
+        if single_field(value, PLACEHOLDER).is_some() {
+            let old = old.filter(|old| is_same_item(&submitted, old, pointer, &secrets));
+            match old.and_then(|old| old.pointer(pointer)) {
+                Some(kept) => *value = kept.clone(),
+                None => problem(
+                    pointer,
+                    "the secret must be provided, because there is no stored value to keep",
+                ),
+            }
+        } else if single_field(value, SEALED).is_none() && !value.is_null() && !is_reference(value)
+        {
+            *value = platform.seal(owner, value)?;
+        }
+    }
+    // `null` removes a secret at any depth.
+    for pointer in &secrets {
+        if config.pointer(pointer).is_some_and(Value::is_null) {
+            remove(&mut config, pointer);
+        }
+    }
+    if problems.is_empty() && contains_placeholder(&config) {
+        problems.push(DocumentDiagnostic {
+            pointer: "/config".to_owned(),
+            message: "`{\"$secret\": …}` is used for a value that is not a secret".to_owned(),
+            warning: false,
+        });
+    }
+    document.insert("config".to_owned(), config);
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(PrepareSecretsError::Invalid(problems))
+    }
+}
+
+/// Rejects a document into which [`prepare`] copied a stored secret even though its destination has
+/// changed.
+///
+/// `given` is the configuration as submitted in the request.
+pub(crate) fn reject_redirected(
+    platform: &dyn Platform,
+    direction: ConnectorDirection,
+    owner: &ObjectKey,
+    (submitted, prepared): (&Value, &Map<String, Value>),
+    stored: &Map<String, Value>,
+) -> Result<(), PrepareSecretsError> {
+    let kind = text(prepared, "type");
+    let (Some(config), Some(stored)) = (prepared.get("config"), stored.get("config")) else {
+        return Ok(());
+    };
+    let mut submitted = submitted.clone();
+    expand_pairs(platform, direction, kind, &mut submitted);
+    let mut kept = platform.secret_pointers(direction, kind, config);
+    kept.retain(|pointer| {
+        let entered = submitted.pointer(pointer);
+        entered.is_none_or(|value| single_field(value, PLACEHOLDER).is_some())
+            && !config.pointer(pointer).is_none_or(is_reference)
+    });
+    if kept.is_empty() {
+        return Ok(());
+    }
+    let schema = schema(platform, direction, kind);
+    let destination = |config| {
+        Ok::<_, PlatformError>(SecretDestination::from_config(
+            &decrypt_all(platform, owner, config)?,
+            schema,
+        ))
+    };
+    let (new, old) = (destination(config)?, destination(stored)?);
+    let problems = kept.iter().filter_map(|pointer| {
+        let key = new.changed_key(&old, pointer)?;
+        Some(DocumentDiagnostic {
+            pointer: format!("/config{pointer}"),
+            message: format!(
+                "`{key}` has changed, and a stored secret is sent only to the destination it \
+                 was saved for; enter it again, or remove it with `null`"
+            ),
+            warning: false,
+        })
+    });
+    let problems: Vec<_> = problems.collect();
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(PrepareSecretsError::Invalid(problems))
+    }
+}
+
+fn schema<'a>(
+    platform: &'a dyn Platform,
+    direction: ConnectorDirection,
+    kind: &str,
+) -> Option<&'a Value> {
+    let mut connectors = platform.connectors().iter();
+    let found = connectors.find(|known| known.direction == direction && known.kind == kind);
+    found.map(|connector| &connector.schema)
+}
+
+/// Expands `"NAME:VALUE,…"` into the equivalent object, so that its values are recognized as
+/// secrets.
+fn expand_pairs(
+    platform: &dyn Platform,
+    direction: ConnectorDirection,
+    kind: &str,
+    config: &mut Value,
+) {
+    let (Some(schema), Some(fields)) = (schema(platform, direction, kind), config.as_object_mut())
+    else {
+        return;
+    };
+    for (name, value) in fields.iter_mut().filter(|(_, value)| value.is_string()) {
+        let mut expanded = value.clone();
+        hermod_sdk::coerce(&mut expanded, &schema["properties"][name]);
+        if expanded.is_object() {
+            *value = expanded;
+        }
+    }
+}
+
+/// Returns whether a value still contains a secret placeholder.
+fn contains_placeholder(value: &Value) -> bool {
+    match value {
+        Value::Object(fields) => {
+            fields.contains_key(PLACEHOLDER) && !fields.contains_key(SEALED)
+                || fields.values().any(contains_placeholder)
+        }
+        Value::Array(items) => items.iter().any(contains_placeholder),
+        _ => false,
+    }
+}
+
+/// Returns whether a pointer refers to the same item in both configurations. In an array, the item
+/// must be otherwise unchanged, so that reordering cannot move a secret to another item.
+fn is_same_item(config: &Value, old: &Value, pointer: &str, secrets: &[String]) -> bool {
+    let parts: Vec<_> = pointer.split('/').collect();
+    (1..parts.len()).all(|end| {
+        let list = parts[..end].join("/");
+        let (Some(Value::Array(items)), Some(Value::Array(before))) =
+            (config.pointer(&list), old.pointer(&list))
+        else {
+            return true;
+        };
+        let item = parts[..=end].join("/");
+        let bare = |root: &Value| {
+            let mut value = root.pointer(&item)?.clone();
+            let inside = secrets
+                .iter()
+                .filter_map(|secret| secret.strip_prefix(&item));
+            for secret in inside {
+                remove(&mut value, secret);
+            }
+            Some(value)
+        };
+        items.len() == before.len() && bare(config) == bare(old)
+    })
+}
+
+fn remove(value: &mut Value, pointer: &str) {
+    match pointer.rsplit_once('/') {
+        None => *value = Value::Null,
+        Some((parent, name)) => {
+            if let Some(Value::Object(fields)) = value.pointer_mut(parent) {
+                fields.remove(&name.replace("~1", "/").replace("~0", "~"));
+            }
+        }
+    }
+}
+
+/// Copies an omitted value from `old`, if its parent object still exists.
+fn carry_over(config: &mut Value, old: &Value, pointer: &str) {
+    let Some((parent, name)) = pointer.rsplit_once('/') else {
+        return;
+    };
+    let name = name.replace("~1", "/").replace("~0", "~");
+    if let (Some(Value::Object(fields)), Some(value)) =
+        (config.pointer_mut(parent), old.pointer(pointer))
+    {
+        fields.entry(name).or_insert_with(|| value.clone());
+    }
+}
+
+/// Returns a document for display, with all encrypted values and declared secrets masked (I10).
+pub(crate) fn masked(
+    platform: &dyn Platform,
+    direction: ConnectorDirection,
+    document: &Map<String, Value>,
+) -> Map<String, Value> {
+    let mut document = document.clone();
+    let kind = text(&document, "type").to_owned();
+    if let Some(config) = document.get_mut("config") {
+        expand_pairs(platform, direction, &kind, config);
+        for pointer in platform.secret_pointers(direction, &kind, config) {
+            if let Some(value) = config.pointer_mut(&pointer)
+                && !value.is_null()
+                && !is_reference(value)
+            {
+                *value = json!({ PLACEHOLDER: "set" });
+            }
+        }
+    }
+    for value in document.values_mut() {
+        mask_sealed(value);
+    }
+    document
+}
+
+/// Masks all encrypted values in `value`.
+pub(crate) fn mask_sealed(value: &mut Value) {
+    match value {
+        Value::Object(fields) if fields.contains_key(SEALED) => {
+            *value = json!({ PLACEHOLDER: "set" });
+        }
+        Value::Object(fields) => fields.values_mut().for_each(mask_sealed),
+        Value::Array(items) => items.iter_mut().for_each(mask_sealed),
+        _ => {}
+    }
+}
+
+/// Decrypts all encrypted values that belong to `owner`, for a connection test or a run on this
+/// node.
+pub(crate) fn decrypt_all(
+    platform: &dyn Platform,
+    owner: &ObjectKey,
+    value: &Value,
+) -> Result<Value, PlatformError> {
+    Ok(match value {
+        Value::Object(fields) if fields.contains_key(SEALED) => platform.unseal(owner, value)?,
+        Value::Object(fields) => {
+            let decrypt = |(name, value): (&String, &Value)| {
+                Ok::<_, PlatformError>((name.clone(), decrypt_all(platform, owner, value)?))
+            };
+            Value::Object(fields.iter().map(decrypt).collect::<Result<_, _>>()?)
+        }
+        Value::Array(items) => {
+            let decrypt = |item| decrypt_all(platform, owner, item);
+            Value::Array(items.iter().map(decrypt).collect::<Result<_, _>>()?)
+        }
+        other => other.clone(),
+    })
+}
+
+fn text<'a>(document: &'a Map<String, Value>, name: &str) -> &'a str {
+    document
+        .get(name)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_secrets_wherever_schema_declares_them() {
+        let schema = json!({
+            "properties": {
+                "url": {"type": "string"},
+                "token": {"anyOf": [{"writeOnly": true}, {"type": "null"}]},
+                "headers": {"additionalProperties": {"$ref": "#/$defs/Secret"}},
+                "hosts": {"items": {"properties": {"a/b": {"writeOnly": true}}}},
+            },
+            "$defs": {"Secret": {"type": "string", "writeOnly": true}},
+        });
+        let document = json!({
+            "url": "u", "token": "t", "headers": {"x": "1", "y": "2"}, "hosts": [{"a/b": "s"}, {}],
+        });
+        assert_eq!(
+            crate::secret_pointers(&schema, &document),
+            ["/headers/x", "/headers/y", "/hosts/0/a~1b", "/token"]
+        );
+    }
+}

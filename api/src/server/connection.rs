@@ -1,0 +1,255 @@
+//! Serves a single HTTP connection.
+
+mod activity;
+
+use std::{
+    convert::Infallible,
+    future::{Future, ready},
+    io::Cursor,
+    net::IpAddr,
+    pin::{Pin, pin},
+    sync::{Arc, atomic::Ordering},
+    task::Poll,
+};
+
+use axum::body::Body;
+use hermod_sdk::PushProtocol;
+use hyper::{
+    Request, Response, StatusCode,
+    body::{Body as _, Incoming},
+    server::conn::http1,
+    service::{Service, service_fn},
+};
+use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use tokio::{io::AsyncReadExt, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+use self::activity::{ActivityTrackingStream, ConnectionActivity};
+use super::{
+    probes,
+    state::{HttpServerState, ListenerContext},
+    worker,
+};
+use crate::{
+    ErrorCode, Node,
+    http::{
+        busy_guard::ConnectionBusyGuard,
+        problem::HttpProblem,
+        proxies::RequestPeer,
+        transport::{ClientTransport, linger},
+        url_path,
+    },
+    ingress::{push, sse},
+    rest,
+};
+
+/// Size of a connection's read buffer, which also limits the size of a request head.
+const BUFFER_BYTES: usize = 64 << 10;
+
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
+
+/// Serves a connection until it closes. Once `stop` is cancelled, only the current request is
+/// completed.
+pub(crate) async fn serve<N: Node>(
+    stream: ClientTransport,
+    address: IpAddr,
+    (shared, listener): (Arc<HttpServerState<N>>, Arc<ListenerContext>),
+    stop: CancellationToken,
+) {
+    let peer = RequestPeer {
+        address,
+        https: matches!(stream, ClientTransport::Tls(_)),
+    };
+    let activity = Arc::new(ConnectionActivity::new());
+    let stream = ActivityTrackingStream {
+        stream,
+        activity: activity.clone(),
+    };
+    let (deadline_activity, deadline_shared, deadline_listener) =
+        (activity.clone(), shared.clone(), listener.clone());
+    let workers = shared.workers.clone();
+    let head_timeout = shared.options.head_timeout;
+    let deadline = || {
+        let is_crowded = deadline_listener.is_under_pressure.load(Ordering::Relaxed);
+        let idle_timeout = deadline_shared.limits.idle_timeout;
+        let idle_timeout = if is_crowded {
+            idle_timeout.min(head_timeout)
+        } else {
+            idle_timeout
+        };
+        deadline_activity.deadline(head_timeout, idle_timeout)
+    };
+    let (service_stop, connection_activity) = (stop.clone(), activity.clone());
+    let service = service_fn(move |request| {
+        dispatch(
+            (&shared, &listener),
+            (peer, &service_stop),
+            &activity,
+            request,
+        )
+    });
+    let mut connection = http1::Builder::new()
+        .max_buf_size(BUFFER_BYTES)
+        .serve_connection(TokioIo::new(stream), service);
+    let mut stopping = pin!(stop.cancelled());
+    let mut timer = pin!(tokio::time::sleep_until(deadline()));
+    let mut shutdown_started = false;
+    let outcome = std::future::poll_fn(|cx| {
+        if !shutdown_started && stopping.as_mut().poll(cx).is_ready() {
+            shutdown_started = true;
+            Pin::new(&mut connection).graceful_shutdown();
+        }
+        if let Poll::Ready(result) = connection.poll_without_shutdown(cx) {
+            return Poll::Ready(Some(result));
+        }
+        while timer.as_mut().poll(cx).is_ready() {
+            let (now, deadline) = (Instant::now(), deadline());
+            if deadline <= now {
+                return Poll::Ready(None);
+            }
+            // Wake up before the deadline: it moves earlier if the listener nears its connection
+            // limit or a request head starts to arrive.
+            timer.as_mut().reset(deadline.min(now + head_timeout));
+        }
+        Poll::Pending
+    })
+    .await;
+    match outcome {
+        Some(Ok(())) => {}
+        // The peer disconnected or sent invalid HTTP. hyper has already responded if it could.
+        Some(Err(error)) => tracing::debug!(%error, "connection ended early"),
+        None => tracing::debug!("connection timed out waiting for a request"),
+    }
+    let parts = connection.into_parts();
+    let stream = parts.io.into_inner().stream;
+    if let (Some(calls), Some(workers)) = (connection_activity.worker.get(), workers) {
+        // Bytes buffered along with the upgrade request are the start of the worker's stream.
+        let (reader, writer) = tokio::io::split(stream);
+        let reader = Cursor::new(parts.read_buf).chain(reader);
+        let stream = Box::new(tokio::io::join(reader, writer));
+        return workers.serve(stream, *calls, stop.clone()).await;
+    }
+    linger(stream).await;
+}
+
+fn dispatch<N: Node>(
+    (shared, listener): (&Arc<HttpServerState<N>>, &ListenerContext),
+    (peer, stop): (RequestPeer, &CancellationToken),
+    activity: &Arc<ConnectionActivity>,
+    mut request: Request<Incoming>,
+) -> ResponseFuture {
+    let (shared, guard) = (shared.clone(), activity.begin());
+    if let Some(normalized) = url_path::normalize_uri(request.uri()) {
+        *request.uri_mut() = normalized;
+    }
+    if let Some(detail) = listener.routes.rejection_reason(request.uri().path()) {
+        return Box::pin(ready(Ok(wrong_listener(&shared, peer, &request, detail))));
+    }
+    if let Some(protocol) = push::path::protocol(request.uri().path()) {
+        return Box::pin(async move {
+            let _guard = guard;
+            let https = shared.api.is_some() && shared.is_https(peer, &request);
+            let mut response = push::handle(&shared.ingress, protocol, request).await;
+            // Skip the security headers for successful webhook responses: browsers never read them,
+            // and this is the hot path.
+            let skip_headers =
+                protocol == PushProtocol::Webhook && response.status() == StatusCode::OK;
+            if let Some(api) = shared.api.as_ref().filter(|_| !skip_headers) {
+                api.add_security_headers(https, &mut response);
+            }
+            Ok(response)
+        });
+    }
+    if let Some(workers) = shared
+        .workers
+        .as_ref()
+        .filter(|_| request.uri().path() == worker::PATH)
+    {
+        let peer = shared.proxies.origin(peer, request.headers());
+        let (mut response, calls) = worker::handle_upgrade(&**workers, peer, &request);
+        if let Some(calls) = calls {
+            // Set only once: the connection serves no more HTTP requests after the upgrade.
+            activity.worker.get_or_init(|| calls);
+        } else if let Some(api) = &shared.api {
+            api.add_security_headers(peer.https, &mut response);
+        }
+        return Box::pin(ready(Ok(response)));
+    }
+    if let Some(api) = shared.api.as_ref().filter(|_| is_api(request.uri().path())) {
+        let router = TowerToHyperService::new(api.router.clone());
+        let peer = shared.proxies.origin(peer, request.headers());
+        request.extensions_mut().insert(peer);
+        // The request and any streaming response hold the guard, so the connection does not count
+        // as idle.
+        request
+            .extensions_mut()
+            .insert(ConnectionBusyGuard::new(guard));
+        return Box::pin(router.call(request));
+    }
+    if request.uri().path() == sse::PATH {
+        let stop = stop.clone();
+        return Box::pin(async move {
+            let https = shared.is_https(peer, &request);
+            let busy = ConnectionBusyGuard::new(guard);
+            let mut response = sse::handle(shared.ingress.clone(), request, busy, stop).await;
+            if let Some(api) = &shared.api {
+                api.add_security_headers(https, &mut response);
+            }
+            Ok(response)
+        });
+    }
+    let router = TowerToHyperService::new(shared.router.clone());
+    let https = shared.is_https(peer, &request);
+    Box::pin(async move {
+        let _guard = guard;
+        let mut response = match serve_ui(&shared, &request).await {
+            Some(response) => response,
+            None => router.call(request).await?,
+        };
+        if let Some(api) = &shared.api {
+            api.add_security_headers(https, &mut response);
+        }
+        Ok(response)
+    })
+}
+
+/// Responds with 404 for a path that is served on a different listener.
+fn wrong_listener<N>(
+    shared: &HttpServerState<N>,
+    peer: RequestPeer,
+    request: &Request<Incoming>,
+    detail: &str,
+) -> Response<Body> {
+    let problem = HttpProblem::new(ErrorCode::NotFound, StatusCode::NOT_FOUND, detail);
+    // The body is left unread, so the connection must be closed.
+    let problem = if request.body().is_end_stream() {
+        problem
+    } else {
+        problem.close_connection()
+    };
+    let mut response = problem.into_response();
+    if let Some(api) = &shared.api {
+        api.add_security_headers(shared.is_https(peer, request), &mut response);
+    }
+    response
+}
+
+/// Serves the web UI, if the API is enabled and the request is for it.
+async fn serve_ui<N>(
+    shared: &HttpServerState<N>,
+    request: &Request<Incoming>,
+) -> Option<Response<Body>> {
+    let api = shared.api.as_ref()?;
+    let path = request.uri().path();
+    if probes::PROBE_PATHS.contains(&path) {
+        return None;
+    }
+    api.ui()
+        .serve(request.method(), path, request.headers())
+        .await
+}
+
+fn is_api(path: &str) -> bool {
+    let suffix = path.strip_prefix(rest::PREFIX);
+    suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('/'))
+}
