@@ -1,6 +1,12 @@
 //! Everything that exists only for programs written against released versions: former names of
-//! public items, hidden from the documentation. New code does not use this module. Whatever is
-//! exported from `platform` is in `platform::compat`.
+//! public items, hidden from the documentation, and the constructors that take a [`Platform`]. New
+//! code does not use this module. Whatever is exported from `platform` is in `platform::compat`.
+
+use std::sync::Arc;
+
+use hermod_storage::registry::MetadataRegistry;
+
+use crate::{ApiError, ApiOptions, HstsOptions, Platform, RestApi};
 
 #[doc(hidden)]
 pub use crate::{
@@ -16,3 +22,30 @@ pub use crate::{
     import_schemas as bring_schemas, poll_local_stream as answer_listener,
     request_token_file as ask_token_file,
 };
+
+impl RestApi {
+    /// Creates the API.
+    ///
+    /// # Errors
+    /// Returns [`ApiError`] if an option is invalid.
+    pub fn new(
+        options: ApiOptions,
+        registry: MetadataRegistry,
+        platform: Arc<dyn Platform>,
+    ) -> Result<Self, ApiError> {
+        Self::with_hsts(options, HstsOptions::default(), registry, platform)
+    }
+
+    /// Creates the API with the given HSTS settings.
+    ///
+    /// # Errors
+    /// Returns [`ApiError`] if an option is invalid.
+    pub fn with_hsts(
+        options: ApiOptions,
+        hsts: HstsOptions,
+        registry: MetadataRegistry,
+        platform: Arc<dyn Platform>,
+    ) -> Result<Self, ApiError> {
+        Self::with_services(options, hsts, registry, platform.into())
+    }
+}

@@ -17,7 +17,7 @@
 //!
 //! Nodes with a metadata store also serve the REST API ([`RestApi`]). The router, the role checks
 //! and the [`openapi`] document are all derived from one route table. The API accesses its node
-//! through the [`Platform`] trait.
+//! through the traits in [`PlatformServices`].
 //!
 //! This crate knows nothing about connectors or the configuration file, and does not start
 //! workflows.
@@ -60,8 +60,8 @@ pub use node::{
     push_ingress::PushIngress,
     sse_poll::{SseEventBatch, SsePollRequest, SsePollResponse, poll_local_stream},
 };
-pub use platform::Platform;
 pub use platform::secret_pointers::pointers as secret_pointers;
+pub use platform::{Platform, PlatformServices};
 pub use rest::{ApiError, ApiOptions, HstsOptions, RestApi, openapi};
 pub use schemas::{
     NewSchema, SchemaError, SchemaRegistration, check_schema, import_schemas, register_schema,

@@ -66,8 +66,9 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Platform, Ui,
+    Ui,
     access::{LoginRateLimiter, PasswordError, PasswordService},
+    platform::PlatformServices,
 };
 use cors::AllowedOrigins;
 use login_audit::LoginAudit;
@@ -170,27 +171,15 @@ impl RestApi {
 }
 
 impl RestApi {
-    /// Creates the API.
+    /// Creates the API on top of a node's services.
     ///
     /// # Errors
     /// Returns [`ApiError`] if an option is invalid.
-    pub fn new(
-        options: ApiOptions,
-        registry: MetadataRegistry,
-        platform: Arc<dyn Platform>,
-    ) -> Result<Self, ApiError> {
-        Self::with_hsts(options, HstsOptions::default(), registry, platform)
-    }
-
-    /// Creates the API with the given HSTS settings.
-    ///
-    /// # Errors
-    /// Returns [`ApiError`] if an option is invalid.
-    pub fn with_hsts(
+    pub fn with_services(
         options: ApiOptions,
         hsts: HstsOptions,
         registry: MetadataRegistry,
-        platform: Arc<dyn Platform>,
+        platform: PlatformServices,
     ) -> Result<Self, ApiError> {
         let registration = match &options.worker_registration_token {
             None => None,
@@ -267,7 +256,7 @@ pub(crate) struct ApiServices {
     options: Arc<ApiOptions>,
     hsts: HstsOptions,
     origins: AllowedOrigins,
-    platform: Arc<dyn Platform>,
+    platform: PlatformServices,
     passwords: PasswordService,
     login_limiter: LoginRateLimiter,
     login_audit: LoginAudit,

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use super::{ConnectorDescriptor, ConnectorDirection};
+
 /// Maximum schema nesting depth. Connector schemas have three or four levels.
 const MAX_DEPTH: usize = 16;
 
@@ -16,6 +18,20 @@ pub fn pointers(schema: &Value, document: &Value) -> Vec<String> {
     found.sort();
     found.dedup();
     found
+}
+
+/// Returns pointers to the secrets in a connector's configuration, or none if the connector is
+/// unknown.
+pub(super) fn of_connector(
+    connectors: &[ConnectorDescriptor],
+    direction: ConnectorDirection,
+    kind: &str,
+    config: &Value,
+) -> Vec<String> {
+    let found = connectors
+        .iter()
+        .find(|connector| connector.direction == direction && connector.kind == kind);
+    found.map_or_else(Vec::new, |connector| pointers(&connector.schema, config))
 }
 
 struct SecretFinder<'a> {

@@ -153,7 +153,7 @@ pub(crate) async fn test(
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
     let key = ObjectKey::new(Kind::Setting, NOTIFICATION_SETTING);
     let decrypted = match value {
-        Some(value) => shared.platform.unseal(&key, &value)?,
+        Some(value) => shared.platform.secrets.decrypt(&key, &value)?,
         None => Value::Null,
     };
     let entry = call.audit("notification.test").draft(&key);

@@ -45,7 +45,7 @@ pub(crate) async fn export(
                     hermod_sdk::pin_original_defaults(document, schema);
                 }
                 // I10: secrets are never exported, not even to the user who set them.
-                *item = secret::masked(&*shared.platform, direction, document).into();
+                *item = secret::masked(&*shared.platform.connectors, direction, document).into();
             }
         }
     }
@@ -109,7 +109,7 @@ pub(crate) async fn import(
             schemas.clone()
         },
     });
-    let problems = errors_only(shared.platform.validate(&combined));
+    let problems = errors_only(shared.platform.workflows.validate(&combined));
     if !problems.is_empty() {
         return Err(invalid(problems));
     }
@@ -233,7 +233,7 @@ async fn prepare_parts(
                         ConnectorDirection::Source => call.audit("source.import"),
                         ConnectorDirection::Sink => call.audit("sink.import"),
                     };
-                    let masked = secret::masked(&*shared.platform, direction, &document);
+                    let masked = secret::masked(&*shared.platform.connectors, direction, &document);
                     parts.push(ConnectorWrite {
                         key,
                         document,

@@ -52,7 +52,7 @@ pub(crate) fn view(
     entity: &RegistryEntity,
 ) -> Map<String, Value> {
     // I10: every response that contains a source or sink goes through here.
-    let mut document = secret::masked(&*shared.platform, direction, &entity.document);
+    let mut document = secret::masked(&*shared.platform.connectors, direction, &entity.document);
     document.insert("id".to_owned(), (*entity.id).into());
     add_metadata(&mut document, entity);
     document
@@ -85,7 +85,7 @@ pub(crate) async fn prepare(
     }
     document.insert("id".to_owned(), id.into());
     let owner = ObjectKey::new(object_kind(direction), id);
-    let (platform, given) = (&*shared.platform, document.get("config").cloned());
+    let (platform, given) = (&shared.platform, document.get("config").cloned());
     secret::prepare(platform, direction, &owner, &mut document, before)?;
     if let Some(schema) = config_schema(shared, direction, &document) {
         hermod_sdk::apply_new_defaults(&mut document, schema, before);
@@ -100,7 +100,12 @@ pub(crate) async fn prepare(
     }
     resources::authorize_connection(shared, call, direction, &document, before).await?;
     let whole = Value::Object(document.clone());
-    let problems = errors_only(shared.platform.validate_connection(direction, &whole));
+    let problems = errors_only(
+        shared
+            .platform
+            .connectors
+            .validate_connection(direction, &whole),
+    );
     if !problems.is_empty() {
         return Err(invalid(problems));
     }
@@ -114,7 +119,7 @@ pub(crate) fn config_schema<'a>(
     document: &Map<String, Value>,
 ) -> Option<&'a Value> {
     let kind = document.get("type")?.as_str()?;
-    let mut connectors = shared.platform.connectors().iter();
+    let mut connectors = shared.platform.connectors.connectors().iter();
     let found =
         connectors.find(|connector| connector.direction == direction && connector.kind == kind);
     found.map(|connector| &connector.schema)
@@ -169,7 +174,7 @@ fn with_document(
 ) -> AuditAction {
     audit.with(
         "after",
-        secret::masked(&*shared.platform, direction, document),
+        secret::masked(&*shared.platform.connectors, direction, document),
     )
 }
 
@@ -223,7 +228,7 @@ pub(crate) async fn update(
         ConnectorDirection::Source => call.audit("source.update"),
         ConnectorDirection::Sink => call.audit("sink.update"),
     };
-    let masked = secret::masked(&*shared.platform, direction, &before.document);
+    let masked = secret::masked(&*shared.platform.connectors, direction, &before.document);
     let audit = with_document(&shared, direction, audit.with("before", masked), &document);
     let saved = shared
         .registry
@@ -289,7 +294,11 @@ pub(crate) async fn test(
     let audit = test_audit(&call, direction);
     let decrypted = prepare_for_test(&shared, &mut call, direction, audit).await?;
     Ok(ApiResponse::json(
-        &shared.platform.test_extended(direction, decrypted).await,
+        &shared
+            .platform
+            .connectors
+            .test_connection(direction, decrypted)
+            .await,
     ))
 }
 
@@ -311,7 +320,11 @@ pub(crate) async fn discover(
             dataset: dataset.to_owned(),
             messages: call.query_number("messages", 5).clamp(1, 100) as usize,
         });
-    let found = shared.platform.discover(direction, decrypted, sample).await;
+    let found = shared
+        .platform
+        .connectors
+        .discover(direction, decrypted, sample)
+        .await;
     let mut found = found.map_err(|error| invalid_at("/config", error))?;
     if call.query_flag("brief") {
         found = found.brief(call.query_param("sample"));
@@ -348,14 +361,14 @@ async fn prepare_for_test(
     let audit = match &prepared {
         Ok(document) => audit.with(
             "tested",
-            secret::masked(&*shared.platform, direction, document),
+            secret::masked(&*shared.platform.connectors, direction, document),
         ),
         Err(_) => audit.with("refused", true),
     };
     shared.registry.record(audit.draft(&owner)).await?;
     let document = prepared?;
     Ok(secret::decrypt_all(
-        &*shared.platform,
+        &*shared.platform.secrets,
         &owner,
         &Value::Object(document),
     )?)
@@ -374,9 +387,16 @@ pub(crate) async fn test_saved(
     let owner = ObjectKey::new(object_kind(direction), call.id());
     let audit = test_audit(&call, direction);
     shared.registry.record(audit.draft(&owner)).await?;
-    let decrypted =
-        secret::decrypt_all(&*shared.platform, &owner, &Value::Object(entity.document))?;
+    let decrypted = secret::decrypt_all(
+        &*shared.platform.secrets,
+        &owner,
+        &Value::Object(entity.document),
+    )?;
     Ok(ApiResponse::json(
-        &shared.platform.test_extended(direction, decrypted).await,
+        &shared
+            .platform
+            .connectors
+            .test_connection(direction, decrypted)
+            .await,
     ))
 }

@@ -15,7 +15,7 @@ pub(crate) async fn list(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let data = shared.platform.connectors();
+    let data = shared.platform.connectors.connectors();
     Ok(ApiResponse::compressed_json(
         &call,
         &ConnectorListResponse { data },
@@ -31,7 +31,7 @@ pub(crate) async fn read(
         "sink" => Some(ConnectorDirection::Sink),
         _ => None,
     };
-    let mut all = shared.platform.connectors().iter();
+    let mut all = shared.platform.connectors.connectors().iter();
     let found = all.find(|connector| {
         Some(connector.direction) == direction && connector.kind == call.path_param("type")
     });
@@ -45,14 +45,14 @@ pub(crate) async fn version(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    Ok(ApiResponse::json(&shared.platform.node()))
+    Ok(ApiResponse::json(&shared.platform.cluster.node()))
 }
 
 pub(crate) async fn database(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    Ok(ApiResponse::json(&shared.platform.database()))
+    Ok(ApiResponse::json(&shared.platform.cluster.database()))
 }
 
 pub(crate) async fn openapi(
@@ -82,6 +82,7 @@ pub(crate) async fn logs(
     let limit = call.query_number("limit", 200) as usize;
     let (mut data, next) = shared
         .platform
+        .cluster
         .logs()
         .since(call.query_number("from", 0), usize::MAX);
     let (min_level, workflow) = (level(&call), call.query_param("workflow"));

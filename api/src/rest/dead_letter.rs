@@ -41,11 +41,8 @@ pub(crate) async fn list(
         let message = "searching by message content or message ID requires the Editor role";
         return Err(forbidden(message));
     }
-    let platform = &shared.platform;
-    let mut page = match contains {
-        Some(text) => platform.dead_letters_with(call.id(), &query, text).await?,
-        None => platform.dead_letters_extended(call.id(), &query).await?,
-    };
+    let service = &shared.platform.dead_letters;
+    let mut page = service.dead_letters(call.id(), &query, contains).await?;
     let include_preview = may_read && call.query_flag("preview");
     for dead_letter in &mut page.data {
         dead_letter.message = None;
@@ -63,7 +60,8 @@ pub(crate) async fn read(
     let seq = call.path_number("seq")?;
     let found = shared
         .platform
-        .dead_letter_extended(call.id(), call.path_param("node"), seq)
+        .dead_letters
+        .dead_letter(call.id(), call.path_param("node"), seq)
         .await?;
     match found {
         Some(found) => Ok(ApiResponse::json(&found)),
@@ -122,7 +120,11 @@ pub(crate) async fn replay(
 ) -> Result<ApiResponse, HttpProblem> {
     let selection = audited_selection(&shared, &call, "dead_letter.replay").await?;
     Ok(ApiResponse::json(
-        &shared.platform.replay(call.id(), &selection).await?,
+        &shared
+            .platform
+            .dead_letters
+            .replay(call.id(), &selection)
+            .await?,
     ))
 }
 
@@ -132,7 +134,11 @@ pub(crate) async fn discard(
 ) -> Result<ApiResponse, HttpProblem> {
     let selection = audited_selection(&shared, &call, "dead_letter.discard").await?;
     Ok(ApiResponse::json(
-        &shared.platform.discard(call.id(), &selection).await?,
+        &shared
+            .platform
+            .dead_letters
+            .discard(call.id(), &selection)
+            .await?,
     ))
 }
 
@@ -144,7 +150,8 @@ pub(crate) async fn groups(
     let workflow = Some(call.id());
     let groups = shared
         .platform
-        .dead_letter_groups_extended(workflow)
+        .dead_letters
+        .dead_letter_groups(workflow)
         .await?;
     Ok(ApiResponse::json(&redact_for_caller(&call, groups)))
 }
@@ -154,7 +161,11 @@ pub(crate) async fn all_groups(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let groups = shared.platform.dead_letter_groups_extended(None).await?;
+    let groups = shared
+        .platform
+        .dead_letters
+        .dead_letter_groups(None)
+        .await?;
     Ok(ApiResponse::json(&redact_for_caller(&call, groups)))
 }
 
@@ -176,6 +187,7 @@ pub(crate) async fn replay_one(
     shared.registry.record(entry).await?;
     let replayed = shared
         .platform
+        .dead_letters
         .replay_one(call.id(), node, seq, payload)
         .await;
     replayed?;

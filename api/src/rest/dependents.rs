@@ -92,9 +92,9 @@ async fn new_errors(
             replace(&mut after, &member, &stored.document, true);
         }
     }
-    let mut problems = errors_only(shared.platform.validate(&after));
+    let mut problems = errors_only(shared.platform.workflows.validate(&after));
     if !problems.is_empty() {
-        let existing = errors_only(shared.platform.validate(&before));
+        let existing = errors_only(shared.platform.workflows.validate(&before));
         problems.retain(|problem| {
             existing
                 .iter()

@@ -94,7 +94,7 @@ fn encrypt_secrets(
             let same_id = |old: &&Value| old.get("id") == part.get("id");
             let stored = parts(before, name).iter().find(same_id);
             let stored = stored.and_then(Value::as_object);
-            let result = secret::prepare(&*shared.platform, direction, owner, part, stored);
+            let result = secret::prepare(&shared.platform, direction, owner, part, stored);
             if let Err(error) = result {
                 let pointer = format!("/document/{name}/{index}");
                 problems.extend(HttpProblem::from(error).into_prefixed_errors(&pointer)?);
@@ -114,7 +114,7 @@ fn mask_secrets(shared: &ApiContext, mut document: Map<String, Value>) -> Map<St
         let items = document.get_mut(name).and_then(Value::as_array_mut);
         for item in items.into_iter().flatten() {
             if let Value::Object(part) = item {
-                *item = secret::masked(&*shared.platform, direction, part).into();
+                *item = secret::masked(&*shared.platform.connectors, direction, part).into();
             }
         }
     }

@@ -13,7 +13,7 @@ pub(super) async fn claim(
     bundle: &Value,
     relocate: impl Fn(&str) -> String,
 ) -> Result<EndpointClaim, HttpProblem> {
-    let claim = shared.platform.claim_endpoints(bundle).await;
+    let claim = shared.platform.workflows.claim_endpoints(bundle).await;
     claim.map_err(|conflicts| {
         let relocated = conflicts.into_iter().map(|conflict| DocumentDiagnostic {
             pointer: relocate(&conflict.pointer),
@@ -25,7 +25,7 @@ pub(super) async fn claim(
 
 /// Lists the endpoints of a bundle that belong to another workflow.
 pub(super) async fn conflicts(shared: &ApiContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
-    let claim = shared.platform.claim_endpoints(bundle).await;
+    let claim = shared.platform.workflows.claim_endpoints(bundle).await;
     claim.err().unwrap_or_default()
 }
 

@@ -35,7 +35,7 @@ pub(crate) async fn open(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let ring = shared.platform.logs();
+    let ring = shared.platform.cluster.logs();
     let workflow = call.query_param("workflow");
     let producer = StatusEventProducer {
         level: level(&call),

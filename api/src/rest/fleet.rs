@@ -151,7 +151,7 @@ pub(crate) async fn cluster(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let cluster = shared.platform.cluster().await?;
+    let cluster = shared.platform.cluster.overview().await?;
     Ok(ApiResponse::json(&ClusterView {
         outlook: Some(cluster.outlook()),
         advice: cluster.advice(),
@@ -168,7 +168,7 @@ pub(crate) async fn remove_node(
     // Write the audit entry first, so that no action goes unrecorded.
     let entry = call.audit("cluster.remove").draft_of("node", node);
     shared.registry.record(entry).await?;
-    shared.platform.cluster_remove(node).await?;
+    shared.platform.cluster.remove_node(node).await?;
     Ok(ApiResponse::no_content())
 }
 
@@ -179,7 +179,7 @@ pub(crate) async fn transfer_leader(
     let node = call.path_param("name");
     let entry = call.audit("cluster.transfer_leader").draft_of("node", node);
     shared.registry.record(entry).await?;
-    shared.platform.transfer_leader(node).await?;
+    shared.platform.cluster.transfer_leader(node).await?;
     Ok(ApiResponse::no_content())
 }
 
@@ -187,7 +187,7 @@ pub(crate) async fn backlogs(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let data = shared.platform.backlogs().await?;
+    let data = shared.platform.cluster.backlogs().await?;
     Ok(ApiResponse::json(&BacklogListResponse { data }))
 }
 
@@ -203,6 +203,7 @@ pub(crate) async fn declare_lost(
     let entry = audit.draft_of("stream", &request.stream);
     shared
         .platform
+        .cluster
         .declare_lost(&request.workflow, &request.stream, entry)
         .await?;
     Ok(ApiResponse::no_content())

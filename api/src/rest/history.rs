@@ -77,7 +77,7 @@ pub(crate) async fn metrics(
     };
     Ok(ApiResponse::compressed_json(
         &call,
-        &shared.platform.history(&query).await?,
+        &shared.platform.cluster.metrics_history(&query).await?,
     ))
 }
 
@@ -94,7 +94,7 @@ pub(crate) async fn timeline(
         until_ms,
         limit,
     };
-    let mut timeline = shared.platform.events(&query).await?;
+    let mut timeline = shared.platform.cluster.events(&query).await?;
     let mut events = redact_for_caller(&call, std::mem::take(&mut timeline.data));
     events.extend(audit_events(&shared, workflow.as_deref(), (from_ms, until_ms)).await?);
     let alerts = alerts(&shared, workflow.as_deref(), (from_ms, until_ms)).await?;

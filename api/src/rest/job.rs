@@ -89,7 +89,7 @@ pub(crate) async fn start(
         rate_per_second: request.rate_per_second,
         dry_run: request.dry_run,
     };
-    let (by, node) = (&call.caller()?.user, shared.platform.node().name);
+    let (by, node) = (&call.caller()?.user, shared.platform.cluster.node().name);
     let now_ms = shared.registry.store().now_ms();
     let job = platform::DeadLetterJob::new(
         Uuid::now_v7().to_string(),
@@ -110,7 +110,8 @@ pub(crate) async fn start(
     let entry = with_selection(audit, &job.which).draft_of("workflow", call.id());
     shared
         .platform
-        .begin_job_with(&job, &options, entry)
+        .dead_letters
+        .start_job(&job, &options, entry)
         .await?;
     Ok(ApiResponse::accepted(&job.record()))
 }
@@ -146,7 +147,7 @@ pub(crate) async fn cancel(
     if job.state != JobState::Running {
         return Ok(ApiResponse::json(&job));
     }
-    shared.platform.cancel_job(&job.into()).await?;
+    shared.platform.dead_letters.cancel_job(&job.into()).await?;
     // The coordinating node has written the final state to the store.
     Ok(ApiResponse::json(
         &load(&shared, call.id(), ReadConsistency::Latest).await?,

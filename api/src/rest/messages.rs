@@ -29,7 +29,11 @@ pub(crate) async fn list(
         limit: call.query_number("limit", 50) as usize,
         is_whole: false,
     };
-    let page = shared.platform.messages(call.id(), &query).await?;
+    let page = shared
+        .platform
+        .workflows
+        .messages(call.id(), &query)
+        .await?;
     Ok(ApiResponse::json(&page))
 }
 
@@ -46,7 +50,11 @@ pub(crate) async fn read(
         is_whole: true,
         ..MessageQuery::default()
     };
-    let page = shared.platform.messages(call.id(), &query).await?;
+    let page = shared
+        .platform
+        .workflows
+        .messages(call.id(), &query)
+        .await?;
     let found = page.data.into_iter().find(|message| message.seq == seq);
     let found =
         found.ok_or_else(|| not_found("the message does not exist or is no longer retained"))?;
@@ -70,6 +78,10 @@ pub(crate) async fn resend(
         .with("sinks", request.sinks.clone());
     let entry = audit.draft_of("workflow", call.id());
     shared.registry.record(entry).await?;
-    let sent = shared.platform.send_again(call.id(), &request).await?;
+    let sent = shared
+        .platform
+        .workflows
+        .resend_messages(call.id(), &request)
+        .await?;
     Ok(ApiResponse::json(&sent))
 }

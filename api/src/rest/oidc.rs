@@ -106,7 +106,7 @@ async fn settings(shared: &ApiContext) -> Result<Option<OidcSettings>, HttpProbl
         return Ok(None);
     };
     let value = setting.document.get("value").cloned().unwrap_or_default();
-    let decrypted = shared.platform.unseal(&key(), &value)?;
+    let decrypted = shared.platform.secrets.decrypt(&key(), &value)?;
     Ok(serde_json::from_value(decrypted).ok())
 }
 
@@ -143,7 +143,7 @@ pub(crate) async fn begin(
     let provider = provider.map_err(|error| unavailable(&error.message))?;
     let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(pending.verifier.as_bytes()));
     let url = provider.authorization_url(&settings, (&pending.state, &pending.nonce, &challenge));
-    let sealed = shared.platform.seal(&key(), &json!(pending))?;
+    let sealed = shared.platform.secrets.encrypt(&key(), &json!(pending))?;
     let sealed = sealed
         .get("$sealed")
         .and_then(Value::as_str)
@@ -245,7 +245,10 @@ fn pending_sign_in(shared: &ApiContext, call: &ApiRequest) -> Option<PendingSign
         .flat_map(|text| text.split(';'))
         .filter_map(|pair| pair.trim().split_once('='));
     let (_, sealed) = pairs.find(|(name, _)| *name == COOKIE_NAME)?;
-    let decrypted = shared.platform.unseal(&key(), &json!({"$sealed": sealed}));
+    let decrypted = shared
+        .platform
+        .secrets
+        .decrypt(&key(), &json!({"$sealed": sealed}));
     let pending: PendingSignIn = serde_json::from_value(decrypted.ok()?).ok()?;
     (shared.registry.store().now_ms() < pending.until_ms).then_some(pending)
 }

@@ -46,7 +46,7 @@ async fn summaries(
     call: &ApiRequest,
 ) -> Result<Vec<WorkflowOverviewEntry>, HttpProblem> {
     let workflows = shared.registry.all(Kind::Workflow).await?;
-    let statuses = redact_for_caller(call, shared.platform.statuses_extended().await).into_iter();
+    let statuses = redact_for_caller(call, shared.platform.workflows.statuses().await).into_iter();
     let mut statuses: HashMap<_, _> = statuses
         .map(|status| (status.workflow.clone(), status))
         .collect();

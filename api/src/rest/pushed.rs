@@ -119,7 +119,7 @@ pub(crate) async fn publish(
     let entry = call.audit("source.publish").draft_of("source", call.id());
     shared.registry.record(entry).await?;
     // I1: this is the same response that a real client gets.
-    match shared.platform.push(request).await?.outcome() {
+    match shared.platform.workflows.push(request).await?.outcome() {
         Ok(id) => Ok(ApiResponse::json(&PublishedMessage { id })),
         // A 401 would suggest that the caller's own session has expired.
         Err(rejection) if rejection.code() == ErrorCode::Unauthenticated => {

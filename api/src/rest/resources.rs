@@ -111,15 +111,19 @@ fn connection_uses(
     let owner = ObjectKey::new(object_kind(direction), id.unwrap_or_default());
     let decrypt = |document: &Map<String, Value>| {
         let sealed = Value::Object(document.clone());
-        secret::decrypt_all(&*shared.platform, &owner, &sealed).unwrap_or(sealed)
+        secret::decrypt_all(&*shared.platform.secrets, &owner, &sealed).unwrap_or(sealed)
     };
     let stored = stored.filter(|stored| stored.get("type") == document.get("type"));
     let schema = config_schema(shared, direction, document);
     let (document, stored) = (decrypt(document), stored.map_or(Value::Null, decrypt));
-    let existing = shared.platform.resources(direction, &stored);
+    let existing = shared.platform.connectors.resources(direction, &stored);
     let destination = SecretDestination::from_config(&document["config"], schema);
     let stored_destination = SecretDestination::from_config(&stored["config"], schema);
-    let uses = shared.platform.resources(direction, &document).into_iter();
+    let uses = shared
+        .platform
+        .connectors
+        .resources(direction, &document)
+        .into_iter();
     uses.map(|used| {
         let has_same_destination = match used.pointer.strip_prefix("/config") {
             Some(pointer) => destination
@@ -153,7 +157,7 @@ async fn violations(
         let mut denial = protection_reason(&used.resource);
         // An Editor may keep a resource that an administrator configured, but may not redirect it.
         if let (None, false, Some(policy)) = (&denial, is_unchanged, &policy) {
-            let data_dir = shared.platform.data_dir();
+            let data_dir = shared.platform.cluster.data_dir();
             denial = policy.denial_reason(&used.resource, data_dir).await;
         }
         problems.extend(denial.map(|message| DocumentDiagnostic {

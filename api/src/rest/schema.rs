@@ -179,7 +179,7 @@ async fn with_latest_version(
 
 /// Fails while any member has not been upgraded to a release that supports schemas.
 pub(crate) fn ensure_cluster_support(shared: &ApiContext) -> Result<(), HttpProblem> {
-    let blocker = shared.platform.schemas_unread();
+    let blocker = shared.platform.cluster.schemas_blocker();
     blocker.map_or(Ok(()), |reason| Err(conflict(reason)))
 }
 

@@ -12,7 +12,9 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     diagnostic::DocumentDiagnostic,
-    platform::{ConnectorDirection, Platform, PlatformError},
+    platform::{
+        ConnectorDirection, ConnectorService, PlatformError, PlatformServices, SecretService,
+    },
 };
 
 pub(crate) use destination::SecretDestination;
@@ -66,7 +68,7 @@ impl From<PlatformError> for PrepareSecretsError {
 /// Prepares a document for storage: encrypts literal secrets, and fills in omitted or masked ones
 /// from the previous version.
 pub(crate) fn prepare(
-    platform: &dyn Platform,
+    platform: &PlatformServices,
     direction: ConnectorDirection,
     owner: &ObjectKey,
     document: &mut Map<String, Value>,
@@ -74,7 +76,7 @@ pub(crate) fn prepare(
 ) -> Result<(), PrepareSecretsError> {
     let kind = text(document, "type").to_owned();
     let mut config = document.remove("config").unwrap_or_else(|| json!({}));
-    expand_pairs(platform, direction, &kind, &mut config);
+    expand_pairs(&*platform.connectors, direction, &kind, &mut config);
     let mut problems = Vec::new();
     let mut problem = |at: &str, message: &str| {
         problems.push(DocumentDiagnostic {
@@ -97,18 +99,20 @@ pub(crate) fn prepare(
     let old = before.filter(|before| text(before, "type") == kind);
     let mut old = old.and_then(|before| before.get("config")).cloned();
     if let Some(old) = &mut old {
-        expand_pairs(platform, direction, &kind, old);
+        expand_pairs(&*platform.connectors, direction, &kind, old);
     }
     let old = old.as_ref();
     if let Some(old) = old {
-        let secrets = platform.secret_pointers(direction, &kind, old);
+        let secrets = platform.connectors.secret_pointers(direction, &kind, old);
         for pointer in &secrets {
             if is_same_item(&config, old, pointer, &secrets) {
                 carry_over(&mut config, old, pointer);
             }
         }
     }
-    let secrets = platform.secret_pointers(direction, &kind, &config);
+    let secrets = platform
+        .connectors
+        .secret_pointers(direction, &kind, &config);
     let submitted = config.clone();
     for pointer in &secrets {
         let Some(value) = config.pointer_mut(pointer) else {
@@ -125,7 +129,7 @@ pub(crate) fn prepare(
             }
         } else if single_field(value, SEALED).is_none() && !value.is_null() && !is_reference(value)
         {
-            *value = platform.seal(owner, value)?;
+            *value = platform.secrets.encrypt(owner, value)?;
         }
     }
     // `null` removes a secret at any depth.
@@ -154,7 +158,7 @@ pub(crate) fn prepare(
 ///
 /// `given` is the configuration as submitted in the request.
 pub(crate) fn reject_redirected(
-    platform: &dyn Platform,
+    platform: &PlatformServices,
     direction: ConnectorDirection,
     owner: &ObjectKey,
     (submitted, prepared): (&Value, &Map<String, Value>),
@@ -165,8 +169,8 @@ pub(crate) fn reject_redirected(
         return Ok(());
     };
     let mut submitted = submitted.clone();
-    expand_pairs(platform, direction, kind, &mut submitted);
-    let mut kept = platform.secret_pointers(direction, kind, config);
+    expand_pairs(&*platform.connectors, direction, kind, &mut submitted);
+    let mut kept = platform.connectors.secret_pointers(direction, kind, config);
     kept.retain(|pointer| {
         let entered = submitted.pointer(pointer);
         entered.is_none_or(|value| single_field(value, PLACEHOLDER).is_some())
@@ -175,10 +179,10 @@ pub(crate) fn reject_redirected(
     if kept.is_empty() {
         return Ok(());
     }
-    let schema = schema(platform, direction, kind);
+    let schema = schema(&*platform.connectors, direction, kind);
     let destination = |config| {
         Ok::<_, PlatformError>(SecretDestination::from_config(
-            &decrypt_all(platform, owner, config)?,
+            &decrypt_all(&*platform.secrets, owner, config)?,
             schema,
         ))
     };
@@ -203,24 +207,25 @@ pub(crate) fn reject_redirected(
 }
 
 fn schema<'a>(
-    platform: &'a dyn Platform,
+    connectors: &'a dyn ConnectorService,
     direction: ConnectorDirection,
     kind: &str,
 ) -> Option<&'a Value> {
-    let mut connectors = platform.connectors().iter();
-    let found = connectors.find(|known| known.direction == direction && known.kind == kind);
+    let mut all = connectors.connectors().iter();
+    let found = all.find(|known| known.direction == direction && known.kind == kind);
     found.map(|connector| &connector.schema)
 }
 
 /// Expands `"NAME:VALUE,…"` into the equivalent object, so that its values are recognized as
 /// secrets.
 fn expand_pairs(
-    platform: &dyn Platform,
+    connectors: &dyn ConnectorService,
     direction: ConnectorDirection,
     kind: &str,
     config: &mut Value,
 ) {
-    let (Some(schema), Some(fields)) = (schema(platform, direction, kind), config.as_object_mut())
+    let (Some(schema), Some(fields)) =
+        (schema(connectors, direction, kind), config.as_object_mut())
     else {
         return;
     };
@@ -297,15 +302,15 @@ fn carry_over(config: &mut Value, old: &Value, pointer: &str) {
 
 /// Returns a document for display, with all encrypted values and declared secrets masked (I10).
 pub(crate) fn masked(
-    platform: &dyn Platform,
+    connectors: &dyn ConnectorService,
     direction: ConnectorDirection,
     document: &Map<String, Value>,
 ) -> Map<String, Value> {
     let mut document = document.clone();
     let kind = text(&document, "type").to_owned();
     if let Some(config) = document.get_mut("config") {
-        expand_pairs(platform, direction, &kind, config);
-        for pointer in platform.secret_pointers(direction, &kind, config) {
+        expand_pairs(connectors, direction, &kind, config);
+        for pointer in connectors.secret_pointers(direction, &kind, config) {
             if let Some(value) = config.pointer_mut(&pointer)
                 && !value.is_null()
                 && !is_reference(value)
@@ -335,20 +340,20 @@ pub(crate) fn mask_sealed(value: &mut Value) {
 /// Decrypts all encrypted values that belong to `owner`, for a connection test or a run on this
 /// node.
 pub(crate) fn decrypt_all(
-    platform: &dyn Platform,
+    secrets: &dyn SecretService,
     owner: &ObjectKey,
     value: &Value,
 ) -> Result<Value, PlatformError> {
     Ok(match value {
-        Value::Object(fields) if fields.contains_key(SEALED) => platform.unseal(owner, value)?,
+        Value::Object(fields) if fields.contains_key(SEALED) => secrets.decrypt(owner, value)?,
         Value::Object(fields) => {
             let decrypt = |(name, value): (&String, &Value)| {
-                Ok::<_, PlatformError>((name.clone(), decrypt_all(platform, owner, value)?))
+                Ok::<_, PlatformError>((name.clone(), decrypt_all(secrets, owner, value)?))
             };
             Value::Object(fields.iter().map(decrypt).collect::<Result<_, _>>()?)
         }
         Value::Array(items) => {
-            let decrypt = |item| decrypt_all(platform, owner, item);
+            let decrypt = |item| decrypt_all(secrets, owner, item);
             Value::Array(items.iter().map(decrypt).collect::<Result<_, _>>()?)
         }
         other => other.clone(),

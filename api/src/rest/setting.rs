@@ -103,7 +103,7 @@ fn encrypt_secrets(
             ))
         }
         Value::Null => Ok(Value::Null),
-        plain if is_credential(name) => Ok(shared.platform.seal(owner, &plain)?),
+        plain if is_credential(name) => Ok(shared.platform.secrets.encrypt(owner, &plain)?),
         plain => Ok(plain),
     }
 }
@@ -165,7 +165,7 @@ pub(crate) async fn save(
         encrypt_secrets(&shared, &owner, name, request.value, stored)?
     };
     alert::validate_setting(&shared, name, &requested).await?;
-    if let Some(rejection) = shared.platform.setting_refusal(name, &requested) {
+    if let Some(rejection) = shared.platform.cluster.setting_blocker(name, &requested) {
         return Err(invalid_at("/value", rejection));
     }
     if let Some(stored) = stored {

@@ -130,7 +130,11 @@ async fn send_command(
     };
     let entry = audit.draft_of("workflow", call.id());
     shared.registry.record(entry).await?;
-    shared.platform.order_sink(call.id(), sink, command).await?;
+    shared
+        .platform
+        .workflows
+        .control_sink(call.id(), sink, command)
+        .await?;
     Ok(ApiResponse::no_content())
 }
 

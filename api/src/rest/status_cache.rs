@@ -99,7 +99,7 @@ pub(crate) struct WorkflowStatusCache {
 impl WorkflowStatusCache {
     pub(crate) async fn all(&self, shared: &ApiContext) -> WorkflowStatusMap {
         self.all
-            .get_or_fetch(shared.platform.statuses_extended())
+            .get_or_fetch(shared.platform.workflows.statuses())
             .await
     }
 
@@ -111,7 +111,7 @@ impl WorkflowStatusCache {
         cache: &StatusCacheEntry,
     ) -> WorkflowStatusMap {
         let fetch = async {
-            let request = shared.platform.status_extended(workflow);
+            let request = shared.platform.workflows.status(workflow);
             if let Ok(Ok(found)) = tokio::time::timeout(OWNER_TIMEOUT, request).await {
                 return found.into_iter().collect();
             }

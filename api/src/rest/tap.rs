@@ -46,7 +46,7 @@ pub(crate) async fn open(
         epoch: None,
     };
     // Poll once before the stream starts, so that errors are returned as HTTP errors.
-    let first = shared.platform.tap(&workflow, &query).await?;
+    let first = shared.platform.workflows.tap(&workflow, &query).await?;
     query.epoch = Some(first.epoch);
     let user = call.caller()?.user.as_str();
     tracing::info!(workflow, edge = query.edge, user, "live tap opened");
@@ -75,7 +75,13 @@ impl EventProducer for TapEventProducer {
         }
         let tapped = match self.first.take() {
             Some(first) => Ok(first),
-            None => shared.platform.tap(&self.workflow, &self.query).await,
+            None => {
+                shared
+                    .platform
+                    .workflows
+                    .tap(&self.workflow, &self.query)
+                    .await
+            }
         };
         match tapped {
             Ok(tapped) => {

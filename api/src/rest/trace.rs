@@ -54,10 +54,10 @@ pub(crate) async fn trace(
     };
     let permit = shared.traces.clone().acquire_owned().await;
     let permit = permit.map_err(|_| unavailable(()))?;
-    let platform = shared.platform.clone();
+    let workflows = shared.platform.workflows.clone();
     let run = move || {
         let _permit = permit;
-        platform.trace(&workflow.into(), message)
+        workflows.trace(&workflow.into(), message)
     };
     let traced = tokio::task::spawn_blocking(run).await;
     match traced.map_err(|_| unavailable(()))? {

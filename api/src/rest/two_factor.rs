@@ -166,7 +166,8 @@ pub(crate) async fn enroll(
     let factor = SecondFactor {
         secret: shared
             .platform
-            .seal(&second_factor_key(user), &secret.as_str().into())?,
+            .secrets
+            .encrypt(&second_factor_key(user), &secret.as_str().into())?,
         active: false,
         last_step: 0,
         spare: Vec::new(),
@@ -256,7 +257,8 @@ fn verify_totp(
 ) -> Result<Option<u64>, HttpProblem> {
     let secret = shared
         .platform
-        .unseal(&second_factor_key(user), &factor.secret)?;
+        .secrets
+        .decrypt(&second_factor_key(user), &factor.secret)?;
     let generator = secret.as_str().and_then(|secret| build_totp(secret, user));
     let code: String = code.chars().filter(char::is_ascii_digit).collect();
     let now = shared.registry.store().now_ms() / 1_000;

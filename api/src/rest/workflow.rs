@@ -89,7 +89,7 @@ impl WorkflowViewContext {
             .collect();
         let store = shared.registry.store();
         let leases = store.leases_named(&names, ReadConsistency::Local).await?;
-        let statuses = shared.platform.statuses_of(workflows).await;
+        let statuses = shared.platform.workflows.statuses_of(workflows).await;
         Self::new(shared, leases, statuses).await
     }
 
@@ -308,7 +308,7 @@ async fn wait_until_stopped(shared: &ApiContext, id: &str) -> Result<bool, HttpP
 
 /// Fails if a workflow still has buffered messages or dead letters.
 async fn ensure_no_backlog(shared: &ApiContext, id: &str) -> Result<(), HttpProblem> {
-    let Some(status) = shared.platform.status(id).await? else {
+    let Some(status) = shared.platform.workflows.status(id).await? else {
         return Ok(());
     };
     let (buffered, dead_letters) = (
@@ -326,7 +326,7 @@ async fn ensure_no_backlog(shared: &ApiContext, id: &str) -> Result<(), HttpProb
 
 /// Fails if no node is available to run workflows.
 async fn ensure_worker_available(shared: &ApiContext) -> Result<(), HttpProblem> {
-    if shared.platform.node().runs_workflows {
+    if shared.platform.cluster.node().runs_workflows {
         return Ok(());
     }
     let now_ms = shared.registry.store().now_ms();
@@ -409,7 +409,7 @@ pub(crate) async fn validate(
             let schemas = shared.registry.schemas_of(workflow).await?;
             bundle["schemas"] = schemas.into();
         }
-        let mut problems = shared.platform.validate(&bundle);
+        let mut problems = shared.platform.workflows.validate(&bundle);
         problems.extend(endpoints::conflicts(&shared, &bundle).await);
         return Ok(validation_response(problems));
     };
@@ -427,7 +427,7 @@ pub(crate) async fn status(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    match shared.platform.status_extended(call.id()).await? {
+    match shared.platform.workflows.status(call.id()).await? {
         Some(status) => Ok(ApiResponse::json(&redact_for_caller(&call, status))),
         None => Err(not_found("the workflow has not run yet")),
     }
@@ -456,7 +456,11 @@ pub(crate) async fn snapshot(
         .registry
         .record(audit.draft_of("workflow", call.id()))
         .await?;
-    shared.platform.ask_source(call.id(), command).await?;
+    shared
+        .platform
+        .workflows
+        .command_source(call.id(), command)
+        .await?;
     Ok(ApiResponse::no_content())
 }
 

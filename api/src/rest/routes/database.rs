@@ -42,7 +42,7 @@ pub(super) async fn pending(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let pending = shared.platform.pending_database();
+    let pending = shared.platform.cluster.pending_database();
     Ok(ApiResponse::json(&PendingDatabase { pending }))
 }
 
@@ -62,12 +62,12 @@ pub(super) async fn save(
     // Write the audit entry before making the change.
     let audit = call
         .audit("database.update")
-        .with("before", json!(shared.platform.database()))
+        .with("before", json!(shared.platform.cluster.database()))
         .with("after", json!(change.database));
-    let entry = audit.draft_of("node", &shared.platform.node().name);
+    let entry = audit.draft_of("node", &shared.platform.cluster.node().name);
     shared.registry.record(entry).await?;
     Ok(ApiResponse::json(
-        &shared.platform.save_database(&requested).await?,
+        &shared.platform.cluster.save_database(&requested).await?,
     ))
 }
 
@@ -77,7 +77,7 @@ async fn audited_test(
 ) -> Result<(StoreConnectionSettings, DatabaseChange), HttpProblem> {
     let DatabaseDraft { kind, conn } = call.body()?;
     let requested = StoreConnectionSettings { kind, conn };
-    let tested = shared.platform.test_database(&requested).await;
+    let tested = shared.platform.cluster.test_database(&requested).await;
     let audit = call.audit("database.test").with("ok", tested.is_ok());
     // I10: a failing connection string may be malformed, in which case its password cannot be
     // reliably masked.
@@ -85,7 +85,7 @@ async fn audited_test(
         Ok(change) => audit.with("database", json!(change.database)),
         Err(error) => audit.with("error", error.message.as_str()),
     };
-    let entry = audit.draft_of("node", &shared.platform.node().name);
+    let entry = audit.draft_of("node", &shared.platform.cluster.node().name);
     shared.registry.record(entry).await?;
     Ok((requested, tested?))
 }

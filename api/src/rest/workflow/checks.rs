@@ -22,7 +22,7 @@ pub(super) async fn findings(
     let mut problems = dangling_references(document, &bundle);
     // Dangling references have already been reported, so skip the validator's duplicates.
     let has_dangling = !problems.is_empty();
-    for problem in shared.platform.validate(&bundle) {
+    for problem in shared.platform.workflows.validate(&bundle) {
         match problem.pointer.strip_prefix("/workflow") {
             Some(pointer)
                 if has_dangling

@@ -16,8 +16,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::http::transport::ClientTransport;
-use crate::server::worker::CallDirection;
+use crate::{http::transport::ClientTransport, server::worker::CallDirection};
 
 /// The most recent activity on a connection.
 ///

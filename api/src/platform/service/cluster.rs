@@ -1,0 +1,101 @@
+//! The cluster operations that the API needs from its node.
+
+use std::path::Path;
+
+use async_trait::async_trait;
+use hermod_storage::AuditEntryDraft;
+use serde_json::Value;
+
+use crate::{
+    LogRing,
+    platform::{
+        ClusterOverview, DatabaseChange, EventHistoryResponse, EventQuery, MetricsHistoryQuery,
+        MetricsHistoryResponse, NodeInfo, PlatformError, StoreConnectionSettings, StreamBacklog,
+    },
+};
+
+/// Describes and administers this node, its metadata store and its cluster.
+#[async_trait]
+pub trait ClusterService: Send + Sync + 'static {
+    /// Describes this node.
+    fn node(&self) -> NodeInfo;
+
+    /// Returns the node's data directory.
+    fn data_dir(&self) -> Option<&Path>;
+
+    /// Returns the buffer of this node's recent log lines.
+    fn logs(&self) -> LogRing;
+
+    /// Describes the metadata store.
+    fn database(&self) -> StoreConnectionSettings;
+
+    /// Returns the saved database configuration, if it is waiting for a restart.
+    fn pending_database(&self) -> Option<DatabaseChange>;
+
+    /// Connects to a database and reports what [saving](Self::save_database) its configuration
+    /// would do.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Invalid`] if it is unreachable or unusable,
+    /// [`PlatformErrorKind::Conflict`] if the existing state cannot be migrated to it.
+    ///
+    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
+    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
+    async fn test_database(
+        &self,
+        database: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError>;
+
+    /// Tests a database configuration and saves it for the next start.
+    ///
+    /// # Errors
+    /// Same as [`test_database`](Self::test_database).
+    async fn save_database(
+        &self,
+        database: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError>;
+
+    /// Describes the cluster as seen by this node.
+    async fn overview(&self) -> Result<ClusterOverview, PlatformError>;
+
+    /// Removes a node from the cluster.
+    async fn remove_node(&self, node: &str) -> Result<(), PlatformError>;
+
+    /// Transfers leadership to a node.
+    async fn transfer_leader(&self, node: &str) -> Result<(), PlatformError>;
+
+    /// Lists the `durable` streams with a backlog on disk, in particular those on unreachable
+    /// nodes.
+    async fn backlogs(&self) -> Result<Vec<StreamBacklog>, PlatformError>;
+
+    /// Declares an orphaned stream lost, so that its node quarantines it when it returns. `entry`
+    /// is written in the same transaction.
+    async fn declare_lost(
+        &self,
+        workflow: &str,
+        stream: &str,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError>;
+
+    /// Names the member running an older release that would reject a setting value. Returns `None`
+    /// if all members accept it.
+    fn setting_blocker(&self, name: &str, value: &Value) -> Option<String>;
+
+    /// Names the member that does not support schemas yet, which prevents registering any. Returns
+    /// `None` if all members do.
+    fn schemas_blocker(&self) -> Option<String>;
+
+    /// Returns the metrics history from all responding nodes.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Missing`] if the node does not exist.
+    ///
+    /// [`PlatformErrorKind::Missing`]: crate::platform::PlatformErrorKind::Missing
+    async fn metrics_history(
+        &self,
+        query: &MetricsHistoryQuery,
+    ) -> Result<MetricsHistoryResponse, PlatformError>;
+
+    /// Returns the event history of all nodes, newest first.
+    async fn events(&self, query: &EventQuery) -> Result<EventHistoryResponse, PlatformError>;
+}

@@ -1,0 +1,133 @@
+//! The workflow operations that the API needs from its node.
+
+use async_trait::async_trait;
+use hermod_sdk::{Message, SourceCommand};
+use serde_json::Value;
+
+use crate::{
+    ForwardedRequest, ForwardedResponse,
+    platform::{
+        BufferedMessagePage, DocumentDiagnostic, MessageQuery, PlatformError,
+        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TapPollResponse,
+        TapQuery, WorkflowTraceView, extended::ExtendedWorkflowStatus,
+    },
+};
+
+/// Validates, observes and controls workflows.
+#[async_trait]
+pub trait WorkflowService: Send + Sync + 'static {
+    /// Validates a bundle `{workflow, sources, sinks}` and returns all diagnostics, with pointers
+    /// into the bundle.
+    ///
+    /// Secrets may be encrypted: wherever a connector's schema has `writeOnly`, `{"$sealed": …}` or
+    /// `{"$secret": "set"}` is accepted in place of a string.
+    fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic>;
+
+    /// Checks that a bundle uses no push path or stream name that belongs to another workflow. The
+    /// bundle may omit its workflow.
+    ///
+    /// # Errors
+    /// Returns the conflicts, with pointers into the bundle.
+    async fn claim_endpoints(
+        &self,
+        bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>>;
+
+    /// Traces a message through the `nodes` and `edges` of `workflow`, without running sources or
+    /// sinks. May block for a second. Secrets are handled as in [`validate`](Self::validate).
+    ///
+    /// # Errors
+    /// Returns all errors in the graph, with pointers under `/workflow/…`.
+    fn trace(
+        &self,
+        workflow: &Value,
+        message: Message,
+    ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>>;
+
+    /// Returns the locally known status of every workflow, without querying other nodes. Step and
+    /// edge counts are omitted.
+    async fn statuses(&self) -> Vec<ExtendedWorkflowStatus>;
+
+    /// Like [`statuses`](Self::statuses), for the given workflows only.
+    async fn statuses_of(&self, workflows: &[&str]) -> Vec<ExtendedWorkflowStatus>;
+
+    /// Returns a workflow's status from the node that runs it, or `None` if it has never run.
+    async fn status(&self, workflow: &str)
+    -> Result<Option<ExtendedWorkflowStatus>, PlatformError>;
+
+    /// Returns messages that passed along an edge, from the node that runs the workflow. The first
+    /// call starts the tap.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Missing`] if the edge does not exist, [`PlatformErrorKind::Conflict`]
+    /// if the workflow is not running or the tapped run has ended.
+    ///
+    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
+    /// [`PlatformErrorKind::Missing`]: crate::platform::PlatformErrorKind::Missing
+    async fn tap(&self, workflow: &str, query: &TapQuery)
+    -> Result<TapPollResponse, PlatformError>;
+
+    /// Applies a control command to a sink, on the node that runs its workflow.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
+    /// [`PlatformErrorKind::Missing`] if it has no such sink.
+    ///
+    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
+    /// [`PlatformErrorKind::Missing`]: crate::platform::PlatformErrorKind::Missing
+    async fn control_sink(
+        &self,
+        workflow: &str,
+        sink: &str,
+        command: &SinkControlCommand,
+    ) -> Result<(), PlatformError>;
+
+    /// Sends a command to a workflow's source on the node that runs it, and returns once the source
+    /// has started executing it.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
+    /// [`PlatformErrorKind::Invalid`] if the source does not support the command.
+    ///
+    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
+    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
+    async fn command_source(
+        &self,
+        workflow: &str,
+        command: SourceCommand,
+    ) -> Result<(), PlatformError>;
+
+    /// Lists the pending and retained messages in a workflow's buffers.
+    async fn messages(
+        &self,
+        workflow: &str,
+        query: &MessageQuery,
+    ) -> Result<BufferedMessagePage, PlatformError>;
+
+    /// Resends messages from the buffer of a running workflow, up to a few thousand per call.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running or its messages are stored
+    /// elsewhere, [`PlatformErrorKind::Invalid`] if it has no such sink.
+    ///
+    /// [`PlatformErrorKind::Conflict`]: crate::platform::PlatformErrorKind::Conflict
+    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
+    async fn resend_messages(
+        &self,
+        workflow: &str,
+        request: &ResendMessagesRequest,
+    ) -> Result<ResendMessagesResponse, PlatformError>;
+
+    /// Submits a request to a push source on any node, and returns the response that a client would
+    /// get.
+    ///
+    /// # Errors
+    /// [`PlatformErrorKind::Invalid`] if this node cannot reach any sources.
+    ///
+    /// [`PlatformErrorKind::Invalid`]: crate::platform::PlatformErrorKind::Invalid
+    async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError>;
+}
+
+/// Reserves push paths and stream names between validation and saving. Dropping it releases the
+/// reservation.
+pub type EndpointClaim = Option<tokio::sync::OwnedMutexGuard<()>>;
