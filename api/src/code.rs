@@ -367,7 +367,9 @@ impl ErrorCode {
             }
             Self::Malformed => "check that the request is in the format that the source expects",
             Self::UnsupportedType => "use a content type that the source accepts",
-            Self::Full | Self::Unavailable => "retry after the delay in `Retry-After`",
+            Self::Full | Self::Unavailable | Self::TooManyAttempts => {
+                "retry after the delay in `Retry-After`"
+            }
             Self::Draining => {
                 "retry after the delay in `Retry-After`, or send the request to another node"
             }
@@ -387,7 +389,6 @@ impl ErrorCode {
             }
             Self::Stale => "fetch the object again, and retry the change with the new `ETag`",
             Self::Invalid => "fix each entry in `errors`; `pointer` gives its location",
-            Self::TooManyAttempts => "retry after the delay in `Retry-After`",
             Self::StoreUnavailable => {
                 "retry after the delay in `Retry-After`; `GET /api/cluster` shows the state of the cluster"
             }

@@ -22,7 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::subscriber::SseSubscriber;
 use crate::{
-    ErrorCode, Node, SsePollRequest, SsePollResponse,
+    ErrorCode, Node, SsePollRequest,
     http::{
         busy_guard::ConnectionBusyGuard,
         problem::{HttpProblem, build_response},

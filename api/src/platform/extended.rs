@@ -80,7 +80,7 @@ impl<Released: JsonSchema, More: JsonSchema> JsonSchema for WithExtension<Releas
         for part in ["properties", "required"] {
             match (extended.get_mut(part), more.remove(part)) {
                 (Some(Value::Object(existing)), Some(Value::Object(added))) => {
-                    existing.extend(added)
+                    existing.extend(added);
                 }
                 (Some(Value::Array(existing)), Some(Value::Array(added))) => existing.extend(added),
                 _ => {}

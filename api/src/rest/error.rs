@@ -95,8 +95,9 @@ impl From<registry::RegistryError> for HttpProblem {
             }),
             RegistryError::InUse { .. }
             | RegistryError::Active { .. }
-            | RegistryError::LastAdministrator { .. } => conflict(detail),
-            RegistryError::Limit { .. } | RegistryError::TooMany { .. } => conflict(detail),
+            | RegistryError::LastAdministrator { .. }
+            | RegistryError::Limit { .. }
+            | RegistryError::TooMany { .. } => conflict(detail),
             RegistryError::Denied { .. } => forbidden(detail),
             RegistryError::Contended(_) => unavailable(detail, None),
             RegistryError::Dangling(_) => invalid_at("", detail),

@@ -55,9 +55,9 @@ const STALE_THRESHOLD: Duration = Duration::from_secs(2);
 const STORE_AGE_HEADER: HeaderName = HeaderName::from_static("hermod-store-age-ms");
 
 /// Builds a router with exactly the routes in the table, plus a fallback for everything else.
-pub(crate) fn router(shared: &Arc<ApiContext>, routes: Vec<ApiRoute>) -> Router {
+pub(crate) fn router(shared: &Arc<ApiContext>, table: Vec<ApiRoute>) -> Router {
     let mut paths: BTreeMap<&'static str, (MethodRouter, Vec<String>)> = BTreeMap::new();
-    for route in routes {
+    for route in table {
         let Ok(filter) = MethodFilter::try_from(route.method.clone()) else {
             continue;
         };

@@ -104,11 +104,7 @@ pub(crate) fn prepare(
     let old = old.as_ref();
     if let Some(old) = old {
         let secrets = platform.connectors.secret_pointers(direction, &kind, old);
-        for pointer in &secrets {
-            if is_same_item(&config, old, pointer, &secrets) {
-                carry_over(&mut config, old, pointer);
-            }
-        }
+        carry_over_all(&mut config, old, &secrets);
     }
     let secrets = platform
         .connectors
@@ -150,6 +146,15 @@ pub(crate) fn prepare(
         Ok(())
     } else {
         Err(PrepareSecretsError::Invalid(problems))
+    }
+}
+
+/// Fills in the omitted `secrets` from the previous configuration.
+fn carry_over_all(config: &mut Value, old: &Value, secrets: &[String]) {
+    for pointer in secrets {
+        if is_same_item(config, old, pointer, secrets) {
+            carry_over(config, old, pointer);
+        }
     }
 }
 

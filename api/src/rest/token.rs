@@ -91,10 +91,10 @@ pub(crate) async fn create(
         expires_ms: expires,
     };
     let scopes = request.scopes.unwrap_or_default();
-    let scoped = ScopedToken { token, scopes };
+    let record = ScopedToken { token, scopes };
     shared
         .registry
-        .add_scoped_token(&id, &scoped, &audit)
+        .add_scoped_token(&id, &record, &audit)
         .await?;
     let token = format!("{API_TOKEN_PREFIX}{secret}");
     Ok(ApiResponse::created(&CreatedTokenResponse { id, token }))

@@ -10,6 +10,7 @@ use std::{
     pin::{Pin, pin},
     sync::{Arc, atomic::Ordering},
     task::Poll,
+    time::Duration,
 };
 
 use axum::body::Body;
@@ -70,13 +71,7 @@ pub(crate) async fn serve<N: Node>(
     let workers = shared.workers.clone();
     let head_timeout = shared.options.head_timeout;
     let deadline = || {
-        let is_crowded = deadline_listener.is_under_pressure.load(Ordering::Relaxed);
-        let idle_timeout = deadline_shared.limits.idle_timeout;
-        let idle_timeout = if is_crowded {
-            idle_timeout.min(head_timeout)
-        } else {
-            idle_timeout
-        };
+        let idle_timeout = idle_timeout(&deadline_shared, &deadline_listener);
         deadline_activity.deadline(head_timeout, idle_timeout)
     };
     let (service_stop, connection_activity) = (stop.clone(), activity.clone());
@@ -130,6 +125,16 @@ pub(crate) async fn serve<N: Node>(
         return workers.serve(stream, *calls, stop.clone()).await;
     }
     linger(stream).await;
+}
+
+/// Returns the time allowed between requests, which is shorter while the listener is short of
+/// connections.
+fn idle_timeout<N>(shared: &HttpServerState<N>, listener: &ListenerContext) -> Duration {
+    if listener.is_under_pressure.load(Ordering::Relaxed) {
+        shared.limits.idle_timeout.min(shared.options.head_timeout)
+    } else {
+        shared.limits.idle_timeout
+    }
 }
 
 fn dispatch<N: Node>(
