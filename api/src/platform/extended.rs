@@ -14,8 +14,20 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::ConnectorFindingView;
+
+// Former names, for programs written against released versions.
 #[doc(hidden)]
-pub use crate::compat::platform_extended::*;
+pub use self::{
+    ConnectionTestExtension as ProbeMore, DeadLetterGroupExtension as GroupMore,
+    ExtendedConnectionTestResult as Probe, ExtendedDeadLetter as DeadLetter,
+    ExtendedDeadLetterGroup as LetterGroup, ExtendedDeadLetterGroups as LetterGroups,
+    ExtendedDeadLetterJob as Job, ExtendedDeadLetterPage as DeadLetterPage,
+    ExtendedJobNodeProgress as JobPart, ExtendedReplayedDeadLetter as ReplayOf,
+    ExtendedSinkState as SinkState, ExtendedSourceState as SourceState,
+    ExtendedWorkflowStatus as WorkflowStatus, JobNodeProgressExtension as PartMore,
+    ReplayedDeadLetterExtension as ReplayMore, SinkStateExtension as SinkMore,
+    SourceStateExtension as SourceMore, WithExtension as Extended,
+};
 
 /// A released type together with its extension fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +80,7 @@ impl<Released: JsonSchema, More: JsonSchema> JsonSchema for WithExtension<Releas
         for part in ["properties", "required"] {
             match (extended.get_mut(part), more.remove(part)) {
                 (Some(Value::Object(existing)), Some(Value::Object(added))) => {
-                    existing.extend(added)
+                    existing.extend(added);
                 }
                 (Some(Value::Array(existing)), Some(Value::Array(added))) => existing.extend(added),
                 _ => {}

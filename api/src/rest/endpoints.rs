@@ -3,10 +3,7 @@
 use serde_json::Value;
 
 use super::{ApiContext, error::invalid};
-use crate::{
-    platform::{DocumentDiagnostic, EndpointClaim},
-    problem::HttpProblem,
-};
+use crate::{diagnostic::DocumentDiagnostic, http::problem::HttpProblem, platform::EndpointClaim};
 
 /// Claims the endpoints of a bundle. Hold the claim until the bundle has been saved.
 ///
@@ -16,7 +13,7 @@ pub(super) async fn claim(
     bundle: &Value,
     relocate: impl Fn(&str) -> String,
 ) -> Result<EndpointClaim, HttpProblem> {
-    let claim = shared.platform.claim_endpoints(bundle).await;
+    let claim = shared.platform.workflows.claim_endpoints(bundle).await;
     claim.map_err(|conflicts| {
         let relocated = conflicts.into_iter().map(|conflict| DocumentDiagnostic {
             pointer: relocate(&conflict.pointer),
@@ -28,7 +25,7 @@ pub(super) async fn claim(
 
 /// Lists the endpoints of a bundle that belong to another workflow.
 pub(super) async fn conflicts(shared: &ApiContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
-    let claim = shared.platform.claim_endpoints(bundle).await;
+    let claim = shared.platform.workflows.claim_endpoints(bundle).await;
     claim.err().unwrap_or_default()
 }
 

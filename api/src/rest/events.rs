@@ -15,7 +15,7 @@ use super::{
     stream::{self, EventProducer, StreamControl, event},
     workflow::redact::{Redact, may_see_payloads},
 };
-use crate::{LogLevel, LogRing, problem::HttpProblem};
+use crate::{LogLevel, LogRing, http::problem::HttpProblem};
 
 /// Maximum number of log lines sent at once. The rest are reported as missed.
 const MAX_LOG_LINES: usize = 200;
@@ -35,7 +35,7 @@ pub(crate) async fn open(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let ring = shared.platform.logs();
+    let ring = shared.platform.cluster.logs();
     let workflow = call.query_param("workflow");
     let producer = StatusEventProducer {
         level: level(&call),

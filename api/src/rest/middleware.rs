@@ -24,13 +24,17 @@ use hyper::{
 use serde_json::Value;
 
 use super::{
-    ApiContext, ConnectionBusyGuard, cors,
+    ApiContext, cors,
     error::{forbidden, invalid, malformed, not_found, unauthenticated},
     request::{ApiCaller, ApiRequest, CallerCredential},
     route::{ApiRoute, ParameterKind, QueryParameter, RouteAccess},
     scope,
 };
-use crate::{ErrorCode, access::constant_time_eq, problem::HttpProblem, proxies::RequestPeer};
+use crate::{
+    ErrorCode,
+    access::constant_time_eq,
+    http::{busy_guard::ConnectionBusyGuard, problem::HttpProblem, proxies::RequestPeer},
+};
 
 /// Maximum number of bytes drained from a body that the route does not use.
 const MAX_DRAINED_BYTES: usize = 64 << 10;
@@ -51,9 +55,9 @@ const STALE_THRESHOLD: Duration = Duration::from_secs(2);
 const STORE_AGE_HEADER: HeaderName = HeaderName::from_static("hermod-store-age-ms");
 
 /// Builds a router with exactly the routes in the table, plus a fallback for everything else.
-pub(crate) fn router(shared: &Arc<ApiContext>, routes: Vec<ApiRoute>) -> Router {
+pub(crate) fn router(shared: &Arc<ApiContext>, table: Vec<ApiRoute>) -> Router {
     let mut paths: BTreeMap<&'static str, (MethodRouter, Vec<String>)> = BTreeMap::new();
-    for route in routes {
+    for route in table {
         let Ok(filter) = MethodFilter::try_from(route.method.clone()) else {
             continue;
         };

@@ -14,7 +14,7 @@ use super::{
     request::{ApiRequest, ApiResponse},
     workflow::redact::redact_for_caller,
 };
-use crate::problem::HttpProblem;
+use crate::http::problem::HttpProblem;
 
 /// The document fields that the overview needs.
 #[derive(Default, Deserialize)]
@@ -46,7 +46,7 @@ async fn summaries(
     call: &ApiRequest,
 ) -> Result<Vec<WorkflowOverviewEntry>, HttpProblem> {
     let workflows = shared.registry.all(Kind::Workflow).await?;
-    let statuses = redact_for_caller(call, shared.platform.statuses_extended().await).into_iter();
+    let statuses = redact_for_caller(call, shared.platform.workflows.statuses().await).into_iter();
     let mut statuses: HashMap<_, _> = statuses
         .map(|status| (status.workflow.clone(), status))
         .collect();

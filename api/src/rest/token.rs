@@ -16,7 +16,7 @@ use crate::{
     ErrorCode,
     access::{API_TOKEN_PREFIX, generate_token, hash_token},
     clock::rfc3339_ms,
-    problem::HttpProblem,
+    http::problem::HttpProblem,
 };
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
@@ -91,10 +91,10 @@ pub(crate) async fn create(
         expires_ms: expires,
     };
     let scopes = request.scopes.unwrap_or_default();
-    let scoped = ScopedToken { token, scopes };
+    let record = ScopedToken { token, scopes };
     shared
         .registry
-        .add_scoped_token(&id, &scoped, &audit)
+        .add_scoped_token(&id, &record, &audit)
         .await?;
     let token = format!("{API_TOKEN_PREFIX}{secret}");
     Ok(ApiResponse::created(&CreatedTokenResponse { id, token }))

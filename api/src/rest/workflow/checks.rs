@@ -4,13 +4,13 @@ use hermod_storage::registry::{auxiliary_sinks, lookup_sources};
 use serde_json::{Map, Value};
 
 use crate::{
-    platform::{DocumentDiagnostic, EndpointClaim},
-    problem::HttpProblem,
+    diagnostic::DocumentDiagnostic,
+    http::problem::HttpProblem,
+    platform::{EndpointClaim, secret_pointers::join_pointer},
     rest::{
         ApiContext, connection::errors_only, endpoints, error::invalid, request::ApiRequest,
         resources,
     },
-    secret::join_pointer,
 };
 
 /// Returns all errors and warnings for a workflow document, with pointers into it.
@@ -22,7 +22,7 @@ pub(super) async fn findings(
     let mut problems = dangling_references(document, &bundle);
     // Dangling references have already been reported, so skip the validator's duplicates.
     let has_dangling = !problems.is_empty();
-    for problem in shared.platform.validate(&bundle) {
+    for problem in shared.platform.workflows.validate(&bundle) {
         match problem.pointer.strip_prefix("/workflow") {
             Some(pointer)
                 if has_dangling
