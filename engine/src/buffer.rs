@@ -3,15 +3,32 @@
 //! A [`RingBuffer`] keeps them in memory and supports only acknowledgment level `delivered`. A
 //! [`FileBuffer`] is a stream in the write-ahead log. Both assign contiguous sequence numbers,
 //! serve any number of readers, and free messages once every sink has passed them.
+//! A [`remote`] buffer is a file buffer whose log is stored in an external system.
+//!
+//! [`progress`] tracks how far each sink has come, [`checkpoint`] persists that and trims the
+//! buffer, and [`ownership`] and [`orphaned`] cover a workflow that moves between nodes.
 
+pub(crate) mod checkpoint;
 mod file;
+pub(crate) mod orphaned;
+pub(crate) mod ownership;
+pub(crate) mod progress;
+pub(crate) mod remote;
+pub(crate) mod retention;
 mod ring;
+pub(crate) mod seek;
+pub(crate) mod shortage;
+pub(crate) mod sink_watermark;
 
 use std::sync::Arc;
 
 use hermod_sdk::{Message, Text};
 
-use crate::envelope::{ReplayInfo, ReplayOf};
+use crate::{
+    primitives::stop::StopReason,
+    storage::envelope::{ReplayInfo, ReplayOf},
+};
+
 pub(crate) use file::FileBuffer;
 pub(crate) use ring::{RingBuffer, RingLimits};
 
@@ -144,5 +161,11 @@ impl BufferReader {
             }
             Self::File(reader) => reader.read(limit).await,
         }
+    }
+}
+
+impl From<BufferReadError> for StopReason {
+    fn from(error: BufferReadError) -> Self {
+        Self::failed(error.to_string())
     }
 }

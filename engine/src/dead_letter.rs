@@ -4,7 +4,13 @@
 //! A workflow's dead letters form a stream in the write-ahead log, so a failed delivery is recorded
 //! as durably as the message itself (I3). The state of each is a two-bit mark in a register that
 //! holds 8,192 marks. A prefix without open dead letters is trimmed.
+//!
+//! [`sink_sync`] copies dead letters to a sink, [`coordinator`] holds the shared state of automatic
+//! replay, and [`crash_guard`] finds the messages to quarantine.
 
+pub(crate) mod coordinator;
+pub(crate) mod correction;
+pub(crate) mod crash_guard;
 mod document;
 mod error;
 mod export;
@@ -14,6 +20,7 @@ mod record;
 mod registry;
 mod replay;
 mod replay_buffer;
+pub(crate) mod sink_sync;
 mod write;
 
 use std::{
@@ -26,12 +33,13 @@ use hermod_sdk::{Message, Text};
 use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use serde::Serialize;
 
-use crate::{
+use crate::storage::{
     envelope::ReplayOf,
     keys,
     log::{DataLog, LogError},
     wire::WireError,
 };
+
 pub(crate) use document::{DeadLetterDocument, DeadLetterRef, ExportedLetterState, prefix};
 pub use error::DeadLetterError;
 pub(crate) use key_order::{KeyQueues, WAITS};

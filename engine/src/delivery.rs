@@ -1,5 +1,8 @@
-//! Delivery to one sink: batching in log order, retries, bisection, dead letters and the sink
-//! cursor.
+//! Delivers buffered messages to sinks.
+//!
+//! The [`dispatcher`] evaluates the graph and feeds each sink, after [`probes`] has tested the
+//! connections. The other modules form the writer of one sink: batching in log order, retries,
+//! bisection, dead letters and the sink cursor.
 
 mod batch_size;
 mod batcher;
@@ -7,14 +10,15 @@ mod breaker;
 mod committed;
 mod controls;
 mod dead_letters;
+pub(crate) mod dispatcher;
 mod flow;
 mod input;
-mod lane_key;
 mod lane_progress;
 mod lanes;
 mod open;
 mod order;
 mod pending_batch;
+pub(crate) mod probes;
 mod quarantine;
 mod rate_limit;
 mod reauthenticating;
@@ -36,33 +40,26 @@ use prometheus::{Histogram, IntCounter};
 use tokio::time::Instant;
 
 use crate::{
-    backoff::Backoff,
-    buffer::WorkflowBuffer,
-    crash_guard::CrashWatch,
-    dead_letter::DeadLetterQueue,
-    dispatcher::SinkFeed,
-    document::{DeliveryPlan, SinkPlan},
-    metrics::EngineMetrics,
-    progress::DeliveryProgress,
-    replay::ReplayCoordinator,
-    source_position,
-    status::WorkflowStatusReporter,
-    stop::StopReason,
+    buffer::{WorkflowBuffer, progress::DeliveryProgress},
+    dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
+    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    plan::{DeliveryPlan, SinkPlan},
+    primitives::{backoff::Backoff, stop::StopReason},
+    storage::source_position,
 };
 use batcher::{DeliveryAction, SinkBatcher};
-pub use breaker::BreakerState;
 use committed::CommittedFilter;
-pub(crate) use flow::FlowControl;
-pub use flow::SinkFlow;
-pub(crate) use lane_key::LaneKey;
+use dispatcher::SinkFeed;
 use lanes::WriterCursor;
-pub(crate) use lanes::{FeedConsumer, LanePlan, lanes_unsupported_reason};
 use pending_batch::PendingBatch;
 use rate_limit::SinkRateLimiter;
-pub use reauthenticating::OBJECT_SINK_KIND;
-pub(crate) use shutdown::SinkShutdown;
 use unconfirmed::UnconfirmedWrites;
 use writer::{BatchRetryState, BatchWriteEnd};
+
+pub(crate) use flow::FlowControl;
+pub(crate) use lanes::FeedConsumer;
+pub use reauthenticating::OBJECT_SINK_KIND;
+pub(crate) use shutdown::SinkShutdown;
 
 /// Everything a sink writer needs besides its feed.
 pub(crate) struct DeliverySetup {

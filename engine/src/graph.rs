@@ -7,6 +7,7 @@ mod images;
 mod lookups;
 mod matcher;
 mod numeral;
+pub(crate) mod operator;
 mod passthrough;
 mod predicate;
 mod schema_gate;
@@ -21,24 +22,25 @@ use std::{collections::HashSet, sync::Arc};
 use hermod_formats::{Decoder, Encoder};
 use hermod_sdk::{ConfigProblem, ConfigProblems, Message, Text};
 
-use crate::{
-    document::{EdgeDocument, GraphDocument, SinkPlan, StepDocument, ValidationReport},
-    stateful::StatefulStep,
+use crate::plan::{
+    EdgeDocument, GraphDocument, SinkPlan, StepDocument, ValidationReport, extra_settings::SCHEMA,
 };
 use branch::ERROR;
-pub(crate) use evaluation::{EvaluationOutput, FailureCause, GraphObserver, StepFailure};
-pub(crate) use lookups::LookupResults;
+use operator::StatefulStep;
 use passthrough::PassthroughRoute;
 use schema_gate::SchemaGate;
-pub(crate) use schema_gate::{SCHEMA, STOP_REASON, SchemaDriftPolicy};
-pub(crate) use sink_set::SinkSet;
 use step::{CompiledStep, StepAction};
+use topology::{CompiledEdge, StepTopology};
+
+pub(crate) use evaluation::{EvaluationOutput, FailureCause, GraphObserver, StepFailure};
+pub(crate) use lookups::LookupResults;
+pub(crate) use schema_gate::{STOP_REASON, SchemaDriftPolicy};
+pub(crate) use sink_set::SinkSet;
 pub(crate) use step::{
     DECODE, ENCODE, GO_FUNCTIONS, LookupStep, UNFINISHED, lookup_query, stateful_kind,
 };
 pub use step::{StepTypeInfo, node_types};
 pub(crate) use timestamp::parse_timestamp;
-use topology::{CompiledEdge, StepTopology};
 
 /// A step's identity, for metrics and display.
 #[derive(Clone, Debug)]

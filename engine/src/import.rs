@@ -10,6 +10,7 @@ mod codegen;
 mod condition;
 mod connector;
 mod connector_set;
+mod context;
 mod expression;
 mod fan_in;
 mod fields;
@@ -32,10 +33,10 @@ mod workflow;
 
 use serde_json::Value;
 
-pub use remarks::{ImportRemark, ImportRemarkKind};
-
-use crate::document::ConnectorCatalog;
+use crate::plan::ConnectorCatalog;
 use remarks::ImportRemarks;
+
+pub use remarks::{ImportRemark, ImportRemarkKind};
 
 /// Result of an import.
 #[derive(Clone, Debug, Default)]

@@ -8,97 +8,83 @@
 //! stored in the same log.
 //!
 //! This crate does not depend on any connector, the configuration file, HTTP or the metadata store.
+//!
+//! # Source layout
+//!
+//! Each module uses only those listed before it.
+//!
+//! | Module | Contents |
+//! |---|---|
+//! | `primitives` | Time, backoff, tasks, compute threads and panics |
+//! | `storage` | The handle to the log, and the names and formats of what it stores |
+//! | `plan` | A workflow in the form that the engine runs |
+//! | `graph` | The compiled graph, its steps and their evaluation |
+//! | `observe` | Status, metrics, counters, spans and live taps |
+//! | `buffer` | Ring, file and remote buffers, sink progress, checkpoints and retention |
+//! | `dead_letter` | The dead-letter queue, replay and quarantine |
+//! | `ingest` | The source reader and the ingress for pushed messages |
+//! | `delivery` | The dispatcher and the sink writers |
+//! | `state` | Running stateful operators, and savepoints |
+//! | `validation` | From a definition to a plan; dry runs and workflow tests |
+//! | `runtime` | The engine, takeover, and the pipeline of each workflow |
+//! | `import` | The converter for Go Hermod exports |
+//! | `compat` | Former names of public items |
 
-mod backoff;
-mod browse;
 mod buffer;
-mod checkpoint;
-mod clock;
 mod compat;
-mod compute;
-mod correction;
-mod counters;
-mod crash_guard;
 mod dead_letter;
 mod delivery;
-mod dispatcher;
-mod document;
-mod engine;
-mod envelope;
-mod epoch;
 mod graph;
 mod import;
-mod ingress;
-mod keys;
-mod log;
-mod merged_source;
-mod metrics;
-mod options;
-mod orphaned;
-mod oversized;
-mod ownership;
-mod panics;
-mod pipeline;
-mod preview;
-mod probes;
-mod progress;
-mod remote_buffer;
-mod replay;
-mod retention;
-mod row_schemas;
-mod savepoint;
-mod seek;
-mod shortage;
-mod sink_watermark;
-mod source_mailbox;
-mod source_position;
-mod source_reader;
-mod spans;
-mod stamp;
-mod stateful;
-mod status;
-mod stop;
-mod takeover;
-mod tap;
-mod tasks;
-mod totals;
-mod trace;
-mod wire;
-mod workflow_tests;
+mod ingest;
+mod observe;
+mod plan;
+mod primitives;
+mod runtime;
+mod state;
+mod storage;
+mod validation;
 
-pub use browse::{BrowseFilter, BrowsePage, BufferedMessage, ResendRequest, browse};
+pub use buffer::orphaned::{BufferBacklog, FencedBufferOutcome};
+pub use buffer::ownership::{OwnerFenced, PositionReplica, WorkflowOwnership};
 #[doc(hidden)]
 pub use compat::*;
-pub use correction::DeadLetterCorrection;
-pub use counters::{EdgeCount, GraphCounts, LastError, StepCount};
+pub use dead_letter::correction::DeadLetterCorrection;
 pub use dead_letter::{
     DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
 };
-pub use delivery::{BreakerState, OBJECT_SINK_KIND, SinkFlow};
-pub use document::{
-    AcknowledgmentLevel, BatchPlan, BufferPlan, ConnectorCatalog, DeliveryPlan, EdgeDocument,
-    GraphDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, StepDocument,
-    ValidatedWorkflow, WorkflowPlan, check, nearest,
-};
-pub use engine::{DrainOutcome, Engine, Workflow, WorkflowOutcome};
-pub use envelope::{ReplayOf, decode_buffered_message};
-pub use epoch::ran_before_defaults;
+pub use delivery::OBJECT_SINK_KIND;
 pub use graph::{StepTypeInfo, node_types};
 pub use import::{ImportOutcome, ImportRemark, ImportRemarkKind, import};
-pub use ingress::{Ingress, SubmitError};
-pub use log::LogError;
-pub use metrics::EngineMetrics;
-pub use options::EngineOptions;
-pub use orphaned::{BufferBacklog, FencedBufferOutcome};
-pub use ownership::{OwnerFenced, PositionReplica, WorkflowOwnership};
-pub use preview::MessagePreview;
-pub use spans::{MessageSpan, SpanKind, SpanRecorder};
-pub use stateful::has_local_state;
-pub use status::{OngoingError, SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus};
-pub use takeover::StartError;
-pub use tap::{LiveTap, SampledEdgeMessage, TapError, TapSample};
-pub use tasks::TaskGroup;
-pub use totals::WorkflowTotals;
-pub use trace::{DryRunOutput, DryRunStep, DryRunTrace, trace};
-pub use wire::WireError;
-pub use workflow_tests::{TestOutcome, WorkflowTestResults, run_tests};
+pub use ingest::ingress::{Ingress, SubmitError};
+pub use observe::counters::{EdgeCount, GraphCounts, LastError, StepCount};
+pub use observe::flow::{BreakerState, SinkFlow};
+pub use observe::metrics::EngineMetrics;
+pub use observe::preview::MessagePreview;
+pub use observe::spans::{MessageSpan, SpanKind, SpanRecorder};
+pub use observe::status::{
+    OngoingError, SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus,
+};
+pub use observe::tap::{LiveTap, SampledEdgeMessage, TapError, TapSample};
+pub use plan::{
+    AcknowledgmentLevel, BatchPlan, BufferPlan, ConnectorCatalog, DeliveryPlan, EdgeDocument,
+    GraphDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, StepDocument,
+    ValidatedWorkflow, WorkflowPlan, nearest,
+};
+pub use primitives::tasks::TaskGroup;
+pub use runtime::{
+    browse::{BrowseFilter, BrowsePage, BufferedMessage, ResendRequest, browse},
+    engine::Engine,
+    options::EngineOptions,
+    pipeline::{DrainOutcome, Workflow, WorkflowOutcome},
+    takeover::StartError,
+    totals::WorkflowTotals,
+};
+pub use state::has_local_state;
+pub use storage::envelope::{ReplayOf, decode_buffered_message};
+pub use storage::epoch::ran_before_defaults;
+pub use storage::log::LogError;
+pub use storage::wire::WireError;
+pub use validation::check;
+pub use validation::{DryRunOutput, DryRunStep, DryRunTrace, trace};
+pub use validation::{TestOutcome, WorkflowTestResults, run_tests};

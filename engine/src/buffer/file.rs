@@ -9,7 +9,7 @@ use hermod_sdk::{Message, Position, Text};
 use hermod_wal::{AppendTicket, Batch, LogReadLimit, ReadVisibility, Seq, StreamId};
 
 use super::{BufferEntry, BufferRead, BufferReadError, ChunkLimit, LostRange};
-use crate::{
+use crate::storage::{
     envelope::{self, ReplayOf, RowSchemaEncoding},
     log::{DataLog, LogError},
     row_schemas::BufferRowSchemas,

@@ -9,7 +9,7 @@ use hermod_sdk::{Message, Text};
 use tokio::sync::Notify;
 
 use super::{BufferEntry, ChunkLimit};
-use crate::envelope::{ReplayInfo, ReplayOf};
+use crate::storage::envelope::{ReplayInfo, ReplayOf};
 
 /// Capacity of a ring (I9).
 #[derive(Clone, Copy, Debug)]

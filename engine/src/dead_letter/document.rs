@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
 use super::{DeadLetter, DeadLetterEntry, DeadLetterOrigin, record};
-use crate::wire::WireError;
+use crate::storage::wire::WireError;
 
 const FORMAT: u32 = 1;
 
@@ -227,7 +227,7 @@ impl From<DeadLetter> for DeadLetterEntry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{dead_letter::DeadLetterState, envelope::ReplayOf};
+    use crate::{dead_letter::DeadLetterState, storage::envelope::ReplayOf};
 
     fn letter() -> DeadLetter {
         let mut message = Message::new("7", r#"{"n": 1.50, "t": "é"}"#).with_key(vec![0xff, 0]);

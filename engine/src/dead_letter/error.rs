@@ -2,7 +2,7 @@
 
 use hermod_sdk::Text;
 
-use crate::log::LogError;
+use crate::storage::log::LogError;
 
 /// An error reading or updating dead letters.
 #[derive(Debug, thiserror::Error)]

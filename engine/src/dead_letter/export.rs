@@ -3,7 +3,7 @@
 use hermod_wal::{Batch, LogReadLimit, ReadVisibility, Seq, StreamId};
 
 use super::{DeadLetterEntry, DeadLetterQueue, DeadLetterState};
-use crate::{keys, log::LogError};
+use crate::storage::{keys, log::LogError};
 
 impl DeadLetterQueue {
     /// Starts tracking closed dead letters, so that a dead-letter sink can be notified.

@@ -15,7 +15,7 @@ use std::{
 use hermod_sdk::{Message, SinkOrdering, Text};
 
 use super::{APPROVAL, DeadLetter, DeadLetterEntry};
-use crate::envelope::ReplayOf;
+use crate::storage::envelope::ReplayOf;
 
 /// Kind for a dead letter that is only waiting for an earlier one with the same key.
 pub(crate) const WAITS: &str = "waits";

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 
 use super::DeadLetterState;
-use crate::keys;
+use crate::storage::keys;
 
 /// Dead letters per register.
 const CHUNK: u64 = 8192;

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use hermod_sdk::{Message, Text};
 
 use super::{DeadLetter, DeadLetterOrigin, DeadLetterState};
-use crate::{
+use crate::storage::{
     envelope::{self, ReplayOf, RowSchemaEncoding},
     wire::{WireError, WireFieldReader, put_bytes},
 };

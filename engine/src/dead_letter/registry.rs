@@ -8,7 +8,7 @@ use std::{
 use hermod_sdk::Text;
 
 use super::DeadLetterQueue;
-use crate::log::{DataLog, LogError};
+use crate::storage::log::{DataLog, LogError};
 
 /// The dead-letter queues of an engine's workflows, running or not.
 #[derive(Default)]

@@ -8,7 +8,7 @@ use super::{
     DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState, QUARANTINED,
     UNDECODED, replay_buffer::ReplayBuffer,
 };
-use crate::{
+use crate::storage::{
     envelope::{self, ReplayInfo, ReplayOf, ReplayTarget, RowSchemaEncoding},
     log::LogError,
 };

@@ -12,11 +12,9 @@ use hermod_wal::{Batch, Log, StreamId};
 
 use super::{DeadLetter, DeadLetterError};
 use crate::{
-    checkpoint::StoredCursor,
-    document::AcknowledgmentLevel,
-    keys,
-    log::LogError,
-    orphaned::{self, stream_of},
+    buffer::orphaned::{self, stream_of},
+    plan::AcknowledgmentLevel,
+    storage::{cursor::StoredCursor, keys, log::LogError},
 };
 
 /// Instance name prefix of buffers that contain only replayed dead letters.

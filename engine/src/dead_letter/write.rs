@@ -6,8 +6,10 @@ use hermod_sdk::Text;
 
 use super::{DeadLetterEntry, DeadLetterQueue, chunk_len};
 use crate::{
-    backoff::Backoff, log::LogError, metrics::EngineMetrics, shortage::CapacityShortage,
-    status::WorkflowStatusReporter, stop::StopReason,
+    buffer::shortage::CapacityShortage,
+    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    primitives::{backoff::Backoff, stop::StopReason},
+    storage::log::LogError,
 };
 
 impl DeadLetterQueue {

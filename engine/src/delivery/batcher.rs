@@ -6,12 +6,12 @@ use hermod_sdk::{SinkCapabilities, SinkOrdering, SinkRecord, TRANSACTION_BYTES_M
 use tokio::time::Instant;
 
 use super::{
+    dispatcher::TransactionBoundaries,
     input::WriterInput,
     pending_batch::{BatchBoundary, boundary_between, is_within_message, split_index},
 };
 use crate::{
-    buffer::LostRange, dispatcher::TransactionBoundaries, document::DeliveryPlan, source_position,
-    stop::StopReason,
+    buffer::LostRange, plan::DeliveryPlan, primitives::stop::StopReason, storage::source_position,
 };
 
 /// How long messages wait behind an unrelated transaction that makes no progress, for example
@@ -157,7 +157,7 @@ impl SinkBatcher {
             && first.zip(open).is_some_and(|(first, open)| open <= first)
     }
 
-    fn add(&mut self, mut work: crate::dispatcher::SinkWork) {
+    fn add(&mut self, mut work: super::dispatcher::SinkWork) {
         if work.boundaries.has_transactions() {
             self.last_progress = Instant::now();
         }
@@ -278,7 +278,7 @@ mod tests {
     use hermod_sdk::Message;
 
     use super::*;
-    use crate::{delivery::lanes::LaneReceiver, dispatcher::SinkWork};
+    use crate::delivery::{dispatcher::SinkWork, lanes::LaneReceiver};
 
     fn batcher(seqs: &[u64], messages_max: usize, one_per_key: bool) -> SinkBatcher {
         let record = |seq: &u64| SinkRecord {

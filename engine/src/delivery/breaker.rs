@@ -11,13 +11,12 @@ use std::{
     time::Duration,
 };
 
-use serde::Serialize;
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, sleep_until},
 };
 
-use crate::backoff::Backoff;
+use crate::{observe::flow::BreakerState, primitives::backoff::Backoff};
 
 /// Number of consecutive failures that opens the breaker.
 const CONSECUTIVE_FAILURES_MAX: u32 = 5;
@@ -32,32 +31,6 @@ const WINDOW_DURATION: Duration = Duration::from_secs(30);
 /// recovery.
 const PAUSE_INITIAL: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_mins(1);
-
-/// The state of a sink's circuit breaker.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum BreakerState {
-    /// The sink is written to normally.
-    #[default]
-    Closed,
-    /// The sink is unreachable. Nothing is written, and its messages wait in the buffer.
-    Open,
-    /// The pause has elapsed. The next write is a small batch that tests whether the sink has
-    /// recovered.
-    HalfOpen,
-}
-
-impl BreakerState {
-    /// Returns the name used in the API.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Closed => "closed",
-            Self::Open => "open",
-            Self::HalfOpen => "half_open",
-        }
-    }
-}
 
 /// Outage tracking shared by all writers of one sink.
 #[derive(Debug)]

@@ -5,11 +5,9 @@ use hermod_sdk::{ErrorKind, Message, Text};
 
 use super::{SinkDelivery, pending_batch::PendingRecord};
 use crate::{
-    buffer::LostRange,
-    clock,
+    buffer::{LostRange, progress::ProgressMark},
     dead_letter::{self, DeadLetterOrigin, store_dead_letters},
-    progress::ProgressMark,
-    stop::StopReason,
+    primitives::{clock, stop::StopReason},
 };
 
 impl SinkDelivery {

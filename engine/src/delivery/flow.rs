@@ -6,22 +6,13 @@ use tokio::time::Instant;
 
 use super::{
     batch_size::AdaptiveBatchSize,
-    breaker::{BreakerProbePermit, BreakerState, CircuitBreaker},
+    breaker::{BreakerProbePermit, CircuitBreaker},
     controls::SinkControls,
 };
-use crate::document::{DeliveryPlan, OnOutage};
-
-/// A snapshot of a sink's flow control state.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct SinkFlow {
-    /// State of the circuit breaker.
-    pub breaker: BreakerState,
-    /// Current maximum number of messages per batch, up to the limit in the workflow definition.
-    pub batch_messages: usize,
-    /// Whether a user has paused the sink.
-    pub is_paused: bool,
-}
+use crate::{
+    observe::flow::SinkFlow,
+    plan::{DeliveryPlan, OnOutage},
+};
 
 /// Flow control state shared by all writers of a sink.
 #[derive(Debug)]

@@ -2,11 +2,11 @@
 
 use tokio::time::Instant;
 
-use super::lanes::LaneReceiver;
-use crate::{
+use super::{
     dispatcher::{SinkFeed, SinkWork},
-    stop::StopReason,
+    lanes::LaneReceiver,
 };
+use crate::primitives::stop::StopReason;
 
 /// A sink's whole feed, or one of its lanes.
 pub(super) enum WriterInput {

@@ -10,9 +10,9 @@ use hermod_sdk::{Position, SinkRecord};
 use tokio::sync::Notify;
 
 use crate::{
-    document::BatchPlan,
-    progress::{DeliveryProgress, ProgressMark},
-    source_position,
+    buffer::progress::{DeliveryProgress, ProgressMark},
+    plan::BatchPlan,
+    storage::source_position,
 };
 
 /// Maximum lead of the fastest lane over the slowest (I9). A stalled lane blocks the others only

@@ -6,40 +6,22 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{DeliveryGuarantee, SinkFactory, SinkRecord, Text};
+use hermod_sdk::{SinkRecord, Text};
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{
     SinkDelivery,
     batcher::SinkBatcher,
-    lane_key::{LaneKey, LaneRoute},
+    dispatcher::{SinkFeed, SinkWork},
     lane_progress::LaneProgress,
     unconfirmed::UnconfirmedWrites,
 };
 use crate::{
-    dispatcher::{SinkFeed, SinkWork},
+    buffer::progress::ProgressMark,
     graph::STOP_REASON,
-    progress::ProgressMark,
-    stop::StopReason,
+    plan::{LaneKey, LanePlan, LaneRoute},
+    primitives::stop::StopReason,
 };
-
-/// A sink's parallelism settings from the workflow definition.
-#[derive(Clone, Debug)]
-pub(crate) struct LanePlan {
-    pub(crate) count: usize,
-    pub(crate) key: LaneKey,
-}
-
-/// Returns why a sink cannot have parallel writers, or `None` if it can.
-pub(crate) fn lanes_unsupported_reason(factory: &dyn SinkFactory) -> Option<&'static str> {
-    if factory.repeats() == DeliveryGuarantee::Transactional {
-        return Some(
-            "its committed offset tracks a single sequence, so messages from a slower lane \
-             would be treated as duplicates",
-        );
-    }
-    (!factory.terms().lanes).then_some("its target supports only one writer at a time")
-}
 
 /// Where a writer records its progress.
 #[derive(Clone)]

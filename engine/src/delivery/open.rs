@@ -4,7 +4,11 @@ use hermod_sdk::Sink;
 use tokio::time::Instant;
 
 use super::{SinkDelivery, reauthenticating::ReauthenticatingSink};
-use crate::{buffer::WorkflowBuffer, keys, log::LogError, sink_watermark, stop::StopReason};
+use crate::{
+    buffer::{WorkflowBuffer, sink_watermark},
+    primitives::stop::StopReason,
+    storage::{keys, log::LogError},
+};
 
 impl SinkDelivery {
     /// Rewinds a transactional sink whose committed offset comes from a later state of the log, so

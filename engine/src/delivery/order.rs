@@ -3,7 +3,7 @@
 use hermod_sdk::{ErrorKind, Text};
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
-use crate::{dead_letter::WAITS, stop::StopReason};
+use crate::{dead_letter::WAITS, primitives::stop::StopReason};
 
 impl SinkDelivery {
     /// Dead-letters messages whose key has an earlier open dead letter, if automatic replay is

@@ -3,7 +3,8 @@
 
 use hermod_sdk::{Batch, BatchToken, Message, Position, SinkRecord, Text};
 
-use crate::{dispatcher::TransactionBoundaries, progress::ProgressMark, source_position};
+use super::dispatcher::TransactionBoundaries;
+use crate::{buffer::progress::ProgressMark, storage::source_position};
 
 /// The point to which the cursor may advance once all earlier messages are settled.
 #[derive(Clone, Debug, Default, PartialEq)]

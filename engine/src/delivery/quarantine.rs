@@ -4,9 +4,11 @@ use hermod_sdk::{Batch, ConnectorError, ErrorKind, Sink, SinkRecord, SinkWriteRe
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
 use crate::{
-    crash_guard::{CrashEvidence, CrashWatch},
-    dead_letter::QUARANTINED,
-    stop::StopReason,
+    dead_letter::{
+        QUARANTINED,
+        crash_guard::{CrashEvidence, CrashWatch},
+    },
+    primitives::stop::StopReason,
 };
 
 impl SinkDelivery {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use tokio::{sync::watch, time::Instant};
 
-use crate::{probes::drain_requested, progress::DeliveryProgress};
+use super::probes::drain_requested;
+use crate::buffer::progress::DeliveryProgress;
 
 /// Shutdown signals for one sink writer.
 #[derive(Clone)]

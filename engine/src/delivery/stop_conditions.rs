@@ -3,7 +3,7 @@
 use hermod_sdk::{Message, SinkRecord, TableEventKind};
 
 use super::SinkDelivery;
-use crate::{graph::STOP_REASON, stop::StopReason};
+use crate::{graph::STOP_REASON, primitives::stop::StopReason};
 
 impl SinkDelivery {
     /// Removes events that the sink does not support. If a message must stop the workflow, returns

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hermod_sdk::UnflushedLimits;
 use tokio::time::Instant;
 
-use crate::{backoff::Backoff, progress::ProgressMark};
+use crate::{buffer::progress::ProgressMark, primitives::backoff::Backoff};
 
 /// Progress that the cursor must not reflect until the next flush.
 pub(super) struct UnconfirmedWrites {

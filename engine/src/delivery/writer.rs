@@ -7,7 +7,9 @@ use tokio::time::Instant;
 
 use super::{SinkDelivery, pending_batch::PendingBatch};
 use crate::{
-    backoff::Backoff, clock, document::OnOutage, progress::ProgressMark, stop::StopReason,
+    buffer::progress::ProgressMark,
+    plan::OnOutage,
+    primitives::{backoff::Backoff, clock, stop::StopReason},
 };
 
 /// The outcome of writing a batch.

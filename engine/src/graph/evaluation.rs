@@ -15,7 +15,7 @@ use super::{
     step::{MISS, StepAction, StepErrorPolicy, StepProgress},
     topology::CompiledEdge,
 };
-use crate::panics;
+use crate::primitives::panics;
 
 /// Metadata key for the ID of the step that failed on a message that continues anyway. The reason
 /// is stored under the branch name, [`ERROR`].
@@ -166,12 +166,12 @@ impl CompiledGraph {
         let Some(decoder) = decoder else {
             return self.admit((at, message), only, out, observer);
         };
-        let mut decoded = DecoderOutput::default();
-        if let Err(error) = catch_panic("decoder", || decoder.decode(&message, &mut decoded)) {
+        let mut output = DecoderOutput::default();
+        if let Err(error) = catch_panic("decoder", || decoder.decode(&message, &mut output)) {
             let failure = (true, FailureCause::Step);
             return self.reject((at, message, error.reason), failure, only, out, observer);
         }
-        let parts = decoded.take();
+        let parts = output.take();
         if parts.is_empty() {
             observer.on_input(at, &message);
             out.filtered += 1;

@@ -5,7 +5,7 @@ use hermod_sdk::{Message, TransformError};
 use serde_json::{Map, Value};
 
 use super::{predicate::MessagePredicate, script};
-use crate::document::{DocumentSection, ValidationReport};
+use crate::plan::{DocumentSection, ValidationReport};
 
 /// Tests whether a message matches.
 pub(super) enum MessageMatcher {

@@ -9,7 +9,7 @@ use hermod_sdk::{FieldPath, Message, TransformError};
 use serde_json::{Map, Value, json};
 
 use super::numeral::DecimalMark;
-use crate::document::{DocumentSection, UnparsedKeys, ValidationReport};
+use crate::plan::{DocumentSection, UnparsedKeys, ValidationReport};
 use comparison::{AmbiguousNumber, FieldComparison};
 use field::ConditionField;
 

@@ -5,8 +5,7 @@ use hermod_sdk::{Message, Operation};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// Key in the source step under which the graph stores the workflow's schema.
-pub(crate) const SCHEMA: &str = "schema";
+use crate::plan::extra_settings::SCHEMA;
 
 /// Metadata key for the schema violation of a message that was accepted anyway.
 const SCHEMA_VIOLATION: &str = "schema_misfit";

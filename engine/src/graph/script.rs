@@ -4,7 +4,7 @@ use hermod_language::{Program, ProgramPurpose, ProgramRunError};
 use hermod_sdk::TransformError;
 use serde_json::{Map, Value};
 
-use crate::document::{DocumentSection, ValidationReport};
+use crate::plan::{DocumentSection, ValidationReport};
 
 /// The configuration key.
 pub(super) const KEY: &str = "vrl";

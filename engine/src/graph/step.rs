@@ -34,19 +34,16 @@ use hermod_formats::{Decoder, Encoder};
 use hermod_sdk::{ConfigProblem, ConfigProblems, Transform};
 use serde_json::{Map, Value};
 
+use super::{GraphTarget, branch::OutputBranches, operator::StatefulOperator};
+use crate::plan::{
+    DocumentSection, LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, StepDocument,
+    UnparsedKeys, ValidationReport, WORKFLOW_SETTINGS, nearest,
+};
+use typed::{TypedOperator, TypedStep};
+
 pub(crate) use lookup::{LookupStep, lookup_query};
 pub(super) use lookup::{MISS, StepProgress};
 pub(crate) use mapping::GO_FUNCTIONS;
-use typed::{TypedOperator, TypedStep};
-
-use super::{GraphTarget, branch::OutputBranches};
-use crate::{
-    document::{
-        DocumentSection, LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, StepDocument,
-        UnparsedKeys, ValidationReport, WORKFLOW_SETTINGS, nearest,
-    },
-    stateful::StatefulOperator,
-};
 
 /// Every step type except `source` and `sink`, sorted by name. To add one, add a file and a line
 /// here.

@@ -7,7 +7,7 @@ use super::{
     branch::ERROR,
     step::{CompiledStep, StepAction},
 };
-use crate::document::{EdgeDocument, GraphDocument, ValidationReport};
+use crate::plan::{EdgeDocument, GraphDocument, ValidationReport};
 
 /// Maximum number of steps in a graph (I9). A hundred are already hard to read.
 const STEPS_MAX: usize = 1_000;

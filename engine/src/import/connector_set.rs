@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
-use super::{connector, input::LegacyWorkflow, lookup::LookupSources, remarks::ImportRemarks};
+use super::{connector, context::LookupSources, input::LegacyWorkflow, remarks::ImportRemarks};
 
 /// Converted sources and sinks by ID, each with a JSON pointer to the original.
 pub(super) struct ImportedConnectors {

@@ -7,33 +7,15 @@ mod service;
 use std::time::Duration;
 
 use hermod_sdk::parse_duration;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::{codegen::target, settings::LegacyConfig, step::ImportContext};
+use super::{codegen::target, context::ImportContext, settings::LegacyConfig};
 
 pub(super) use database::database;
 pub(super) use service::service;
 
 /// Maximum time for which lookup results can be cached.
 const TTL_MAX: (&str, Duration) = ("7d", Duration::from_hours(7 * 24));
-
-/// Sources that `lookup` steps query, as opposed to those that produce messages.
-#[derive(Default)]
-pub(super) struct LookupSources {
-    /// Sources in the input, by the ID that steps reference.
-    pub(super) originals: Map<String, Value>,
-    /// Sources generated for `lookup` steps, ready to add to the document.
-    pub(super) generated: Vec<Value>,
-}
-
-impl LookupSources {
-    /// Adds a source unless an identical one exists.
-    fn add(&mut self, source: Value) {
-        if !self.generated.contains(&source) {
-            self.generated.push(source);
-        }
-    }
-}
 
 /// A query template with numbered placeholders, and the fields that are bound to them.
 #[derive(Default)]

@@ -6,9 +6,10 @@ use super::{
     codegen::{field, quoted, read_path},
     condition::LegacyConditions,
     connector,
+    context::ImportContext,
     fragment::{ERROR, FragmentOutput, FragmentStep, GraphFragment, NOOP},
     settings::LegacyConfig,
-    step::{self, ImportContext, finish, step},
+    step::{self, finish, step},
     unsupported::{self, STATE_TTL_MAX},
 };
 

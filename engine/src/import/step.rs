@@ -4,9 +4,10 @@ use serde_json::{Map, Value, json};
 
 use super::{
     condition::LegacyConditions,
+    context::ImportContext,
     fields,
     fragment::{ERROR, FragmentOutput, FragmentStep, GraphFragment},
-    lookup::{self, LookupSources},
+    lookup,
     remarks::ImportRemarks,
     reshape,
     settings::LegacyConfig,
@@ -14,23 +15,13 @@ use super::{
     unsupported::{self, STATE_TTL_MAX},
 };
 use crate::{
-    document::StepDocument,
     graph::{self, GraphTarget},
+    plan::StepDocument,
 };
 
 /// Type of a temporary step that marks a rate limit until the limit is moved to the downstream
 /// sinks.
 pub(super) const RATE_LIMIT: &str = "rate_limit";
-
-/// Context in which a transformation is converted.
-pub(super) struct ImportContext<'a> {
-    pub(super) workflow: &'a str,
-    pub(super) node: &'a str,
-    /// JSON pointer to the step's configuration.
-    pub(super) pointer: String,
-    pub(super) remarks: &'a mut ImportRemarks,
-    pub(super) lookups: &'a mut LookupSources,
-}
 
 /// Converts a transformation. One with no equivalent becomes a placeholder step that the user must
 /// replace.

@@ -10,7 +10,7 @@ mod transformations;
 use serde_json::{Value, json};
 
 use super::{ImportOutcome, ImportRemarkKind, import};
-use crate::{check, document::tests::CATALOG, run_tests};
+use crate::{check, run_tests, validation::tests::CATALOG};
 
 /// Builds an export that chains the given steps between the source `in` and the sink `out`.
 fn export(nodes: &[Value]) -> Value {

@@ -6,13 +6,13 @@ use serde_json::{Map, Value};
 
 use super::{
     connector_set::ImportedConnectors,
+    context::ImportContext,
     fan_in,
     fragment::GraphFragment,
     graph_builder::{ConvertedStep, LegacyWorkflowEdge},
     input::LegacyWorkflow,
     node::{LegacyStep, node},
     remarks::ImportRemarks,
-    step::ImportContext,
 };
 
 const CONVERGENCE_REMARK: &str = "copies of a message converge at this step. Go Hermod forwards one copy, or none if a branch \

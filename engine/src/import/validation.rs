@@ -4,10 +4,7 @@ use hermod_sdk::ConfigProblem;
 use serde_json::{Value, json};
 
 use super::{remarks::ImportRemarks, workflow::ImportedDocument};
-use crate::{
-    document::{ConnectorCatalog, check},
-    graph::UNFINISHED,
-};
+use crate::{graph::UNFINISHED, plan::ConnectorCatalog, validation::check};
 
 /// Reports each validation error at the corresponding location in the input.
 pub(super) fn validate_document(

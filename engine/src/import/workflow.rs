@@ -8,7 +8,7 @@ use super::{
     connector_set::ImportedConnectors, graph_builder::ImportedGraph, input::LegacyWorkflow,
     metadata, remarks::ImportRemarks, step::RATE_LIMIT, topology, validation,
 };
-use crate::document::ConnectorCatalog;
+use crate::plan::ConnectorCatalog;
 
 /// An imported document and the origin of its parts.
 pub(super) struct ImportedDocument {

@@ -20,8 +20,8 @@ use serde_json::{Map, Value};
 
 use super::ConditionField;
 use crate::{
-    document::{DocumentSection, ValidationReport, nearest},
     graph::numeral::{DecimalMark, NumericText},
+    plan::{DocumentSection, ValidationReport, nearest},
 };
 
 /// Maximum size of a compiled regular expression and of its lazy DFA, in bytes (I9). Matching time

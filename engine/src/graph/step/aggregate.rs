@@ -16,9 +16,10 @@ use super::{
     group::{GroupByFields, MessageGroupKey},
     typed::TypedOperator,
 };
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{EventTimeClock, OperatorContext, StateDecoder, StateEncoder, StatefulOperator},
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{EventTimeClock, OperatorContext, StateDecoder, StateEncoder, StatefulOperator},
 };
 use accumulator::{AggregateAccumulator, AggregateFunction, AggregationSpec};
 

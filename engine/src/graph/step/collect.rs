@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{expiry, group::GroupByFields, typed::TypedOperator};
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{
         OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
         encode_message,
     },

@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{expiry, group::GroupByFields, typed::TypedOperator};
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
 };
 
 /// Configuration for the `count` step.

@@ -10,9 +10,10 @@ use super::{
     group::{GroupByFields, digest},
     typed::TypedOperator,
 };
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{OperatorContext, StatefulOperator},
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{OperatorContext, StatefulOperator},
 };
 
 /// The optional branch for duplicates.

@@ -3,7 +3,7 @@
 //! Expiry follows ingest time: while an operator works through a backlog, its clock is behind the
 //! system clock.
 
-use crate::stateful::{OperatorContext, StateDecoder, StateEncoder};
+use crate::graph::operator::{OperatorContext, StateDecoder, StateEncoder};
 
 /// State key prefixes: entries by name, the index by expiry time, and the newest ingest time.
 const ENTRY: u8 = 16;

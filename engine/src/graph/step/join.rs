@@ -10,9 +10,10 @@ use super::{
     group::{GroupByFields, MessageGroupKey, digest},
     typed::TypedOperator,
 };
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{
         EventTimeClock, OperatorContext, StateDecoder, StateEncoder, StatefulOperator,
         decode_message, encode_message,
     },

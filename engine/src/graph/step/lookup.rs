@@ -13,7 +13,6 @@ use serde_json::Value;
 
 use super::{ConfiguredStep, StepAction, StepType, typed};
 use crate::{
-    document::{SinkPlan, StepDocument},
     graph::{
         branch::OutputBranches,
         images,
@@ -21,6 +20,7 @@ use crate::{
             KeyLookupOutcome, LookupCacheLimits, LookupResultCache, LookupResults, MissingLookupKey,
         },
     },
+    plan::{SinkPlan, StepDocument},
 };
 use config::{LookupMissPolicy, LookupStepConfig};
 use projection::LookupProjection;

@@ -18,8 +18,8 @@ use serde_json::{Map, Value};
 
 use super::{ConfiguredStep, StepAction, StepType};
 use crate::{
-    document::{DocumentSection, ValidationReport, escape},
     graph::{branch::OutputBranches, images, script},
+    plan::{DocumentSection, ValidationReport, escape},
 };
 
 /// Maximum number of segments in a path. No handwritten document nests deeper.

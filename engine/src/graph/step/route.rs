@@ -10,12 +10,12 @@ use serde_json::{Map, Value, json};
 
 use super::{ConfiguredStep, StepAction, StepDescription, StepType};
 use crate::{
-    document::{DocumentSection, UnparsedKeys, ValidationReport},
     graph::{
         branch::{self, NAMED_MAX, OutputBranches},
         matcher::MessageMatcher,
         script,
     },
+    plan::{DocumentSection, UnparsedKeys, ValidationReport},
 };
 
 /// The branch for messages that match no condition.

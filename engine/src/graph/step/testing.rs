@@ -3,9 +3,9 @@
 use hermod_sdk::{Message, Text};
 use serde_json::{Value, json};
 
-use crate::{
-    graph::{CompiledGraph, GraphTarget},
-    stateful::{OperatorSimulator, StatefulStep},
+use crate::graph::{
+    CompiledGraph, GraphTarget,
+    operator::{OperatorSimulator, StatefulStep},
 };
 
 /// An operator in a graph with one source and one sink.

@@ -6,9 +6,8 @@ use serde_json::{Map, Value};
 
 use super::{COMMON_KEYS, ConfiguredStep, StatefulAction, StepAction, StepDescription};
 use crate::{
-    document::{DocumentSection, ValidationReport, find_unknown_keys, is_empty},
-    graph::branch::OutputBranches,
-    stateful::StatefulOperator,
+    graph::{branch::OutputBranches, operator::StatefulOperator},
+    plan::{DocumentSection, ValidationReport, find_unknown_keys, is_empty},
 };
 
 /// A step type whose configuration is a struct.

@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::typed::TypedOperator;
-use crate::{
-    graph::{branch::OutputBranches, parse_timestamp},
-    stateful::{
+use crate::graph::{
+    branch::OutputBranches,
+    operator::{
         OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
         encode_message,
     },
+    parse_timestamp,
 };
 
 /// State key prefix for messages, ordered by release time.

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::{ParameterizedTemplate, base_config};
 use crate::import::{
-    codegen::target, connector, fragment::GraphFragment, settings::LegacyConfig,
-    step::ImportContext,
+    codegen::target, connector, context::ImportContext, fragment::GraphFragment,
+    settings::LegacyConfig,
 };
 
 /// Creates a `lookup` step and the database source that it queries.

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{ParameterizedTemplate, base_config};
 use crate::import::{
-    connector, fragment::GraphFragment, settings::LegacyConfig, step::ImportContext,
+    connector, context::ImportContext, fragment::GraphFragment, settings::LegacyConfig,
 };
 
 /// Creates a `lookup` step and the HTTP source that it queries.

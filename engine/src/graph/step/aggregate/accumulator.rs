@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::super::group::digest;
-
-use crate::stateful::{ExactDecimal, StateDecoder, StateEncoder};
+use crate::graph::operator::{ExactDecimal, StateDecoder, StateEncoder};
 
 /// An aggregation function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -2,7 +2,7 @@ use hermod_sdk::Message;
 use serde_json::{Value, json};
 
 use super::super::testing::{OperatorFixture, message};
-use crate::stateful::OperatorSimulator;
+use crate::graph::operator::OperatorSimulator;
 
 /// 12:00:00 UTC on 2026-01-01, in Unix milliseconds.
 const NOON: i64 = 1_767_268_800_000;

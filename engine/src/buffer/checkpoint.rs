@@ -1,0 +1,345 @@
+//! Persists sink cursors and trims the messages that all sinks have passed.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use hermod_sdk::{Position, Text};
+use hermod_wal::{Batch, Seq};
+use tokio::sync::{Mutex, watch};
+
+use super::{
+    WorkflowBuffer, ownership::PositionReplica, progress::DeliveryProgress,
+    retention::BufferRetention,
+};
+use crate::{
+    plan::{AcknowledgmentLevel, WorkflowPlan},
+    primitives::stop::StopReason,
+    storage::{
+        cursor::StoredCursor,
+        keys,
+        log::{DataLog, LogError},
+        source_position,
+    },
+};
+
+/// Cursor updates within this interval are written together.
+const COALESCE: Duration = Duration::from_millis(25);
+
+/// Interval between checks for retained messages that have expired.
+const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Persists sink cursors and the source position as delivery progresses.
+pub(crate) struct Checkpointer {
+    log: Option<DataLog>,
+    workflow: Text,
+    scope: Text,
+    level: AcknowledgmentLevel,
+    epoch: u64,
+    sinks: Arc<[Text]>,
+    buffer: WorkflowBuffer,
+    /// Retention policy for delivered messages.
+    retention: Option<Arc<BufferRetention>>,
+    /// Register for the source position, if the buffer does not store it with the data.
+    position_key: Option<String>,
+    progress: Arc<DeliveryProgress>,
+    replica: Option<Arc<dyn PositionReplica>>,
+    /// Whether positions are acknowledged to the source only at savepoints.
+    awaits_savepoints: bool,
+    /// Source position at the start of this run.
+    start_position: Option<Position>,
+    /// Latest position that satisfies the workflow's acknowledgment level on this node.
+    local: watch::Sender<Option<ResumePoint>>,
+    /// Latest position replicated to the metadata store.
+    replicated: Mutex<Option<ResumePoint>>,
+    /// Position that is safe to acknowledge to a re-readable source.
+    pub(crate) safe: watch::Sender<Option<Position>>,
+    written: Mutex<LastCheckpoint>,
+}
+
+/// The run that a [`Checkpointer`] records.
+pub(crate) struct CheckpointSetup<'a> {
+    pub(crate) log: Option<DataLog>,
+    pub(crate) plan: &'a WorkflowPlan,
+    pub(crate) scope: Text,
+    pub(crate) epoch: u64,
+    pub(crate) buffer: WorkflowBuffer,
+    /// Register for the source position, if the buffer does not store it with the data.
+    pub(crate) position_key: Option<String>,
+    pub(crate) progress: &'a Arc<DeliveryProgress>,
+    pub(crate) replica: Option<Arc<dyn PositionReplica>>,
+    /// Whether the workflow creates savepoints when it has a replica.
+    pub(crate) supports_savepoints: bool,
+    /// Source position at the start of this run.
+    pub(crate) start_position: Option<Position>,
+}
+
+/// The point from which another node resumes after a takeover.
+#[derive(Clone, Debug, PartialEq)]
+struct ResumePoint {
+    position: Position,
+    /// Operator state at this position, encoded as in a savepoint.
+    operator_state: Option<Bytes>,
+}
+
+/// The most recently written checkpoint.
+#[derive(Default)]
+struct LastCheckpoint {
+    cursors: Vec<u64>,
+    position: Option<Position>,
+    /// First sequence number retained in the buffer.
+    first: u64,
+}
+
+impl Checkpointer {
+    pub(crate) fn new(setup: CheckpointSetup<'_>) -> Self {
+        let CheckpointSetup {
+            log,
+            plan,
+            scope,
+            epoch,
+            buffer,
+            position_key,
+            progress,
+            replica,
+            supports_savepoints,
+            start_position,
+        } = setup;
+        let awaits_savepoints = replica.is_some() && supports_savepoints;
+        Self {
+            log,
+            workflow: plan.id.clone(),
+            scope,
+            level: plan.acknowledge,
+            epoch,
+            sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
+            retention: BufferRetention::new(plan, &buffer).map(Arc::new),
+            buffer,
+            position_key,
+            progress: progress.clone(),
+            replica,
+            awaits_savepoints,
+            start_position,
+            local: watch::Sender::new(None),
+            replicated: Mutex::default(),
+            safe: watch::Sender::new(None),
+            written: Mutex::default(),
+        }
+    }
+
+    /// Writes a checkpoint whenever a cursor advances, until canceled.
+    pub(crate) async fn run(&self) -> Result<(), StopReason> {
+        loop {
+            tokio::select! {
+                () = self.progress.moved() => tokio::time::sleep(COALESCE).await,
+                () = tokio::time::sleep(RETENTION_CHECK_INTERVAL), if self.retention.is_some() => {}
+            }
+            match self.write().await {
+                Ok(()) => {}
+                Err(StopReason::Full { error }) => {
+                    // I8: a stale cursor loses no data; it is written once disk space is available.
+                    tracing::warn!(workflow = %self.workflow, %error, "cannot store sink cursors; retrying");
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                    self.progress.nudge();
+                }
+                Err(stop) => return Err(stop),
+            }
+        }
+    }
+
+    /// Writes any changes and waits until they are durable.
+    pub(crate) async fn write(&self) -> Result<(), StopReason> {
+        let mut written = self.written.lock().await;
+        let (cursors, low) = (self.progress.cursors(), self.progress.low());
+        let first = match &self.retention {
+            Some(keep) => keep.first_retained(low.next).await,
+            None => low.next,
+        };
+        if let Some(log) = &self.log {
+            self.check_epoch(log)?;
+            let changed = match &self.buffer {
+                WorkflowBuffer::File(_) => cursors != written.cursors || first != written.first,
+                WorkflowBuffer::Ring(_) => {
+                    self.position_key.is_some() && low.position != written.position
+                }
+            };
+            if changed {
+                let appended = log
+                    .append(|| self.batch((&cursors, first), &written, &low))
+                    .await;
+                appended.map_err(|error| match error {
+                    LogError::Full(_) => StopReason::Full {
+                        error: error.to_string(),
+                    },
+                    LogError::Failed(_) => StopReason::failed(error.to_string()),
+                })?;
+            }
+        }
+        // I2: a position is acknowledged to the source only after our copy is durable.
+        if self.level == AcknowledgmentLevel::Delivered
+            && low.position.is_some()
+            && !self.awaits_savepoints
+        {
+            self.record_position(low.position.as_ref());
+        }
+        *written = LastCheckpoint {
+            cursors,
+            position: low.position,
+            first,
+        };
+        Ok(())
+    }
+
+    /// Records a position that arrived without messages, after all sequence numbers below `next`.
+    pub(crate) fn follow(&self, next: u64, position: &Position) {
+        self.progress.record_position(next, position);
+    }
+
+    /// Records that a position satisfies the workflow's acknowledgment level on this node.
+    pub(crate) fn record_position(&self, position: Option<&Position>) {
+        if self.replica.is_some() {
+            let point = position.map(|position| ResumePoint {
+                position: position.clone(),
+                operator_state: None,
+            });
+            send_if_changed(&self.local, point);
+        } else {
+            send_if_changed(&self.safe, position.cloned());
+        }
+    }
+
+    /// Like [`Self::record_position`], but also records the operator state at that position.
+    pub(crate) fn record_position_with_state(&self, position: Position, operator_state: Bytes) {
+        let point = ResumePoint {
+            position,
+            operator_state: Some(operator_state),
+        };
+        send_if_changed(&self.local, Some(point));
+    }
+
+    /// Returns whether positions are acknowledged to the source only at savepoints.
+    pub(crate) fn awaits_savepoints(&self) -> bool {
+        self.awaits_savepoints
+    }
+
+    /// Returns whether a position must be replicated off this node before it is acknowledged to the
+    /// source.
+    pub(crate) fn is_replicated(&self) -> bool {
+        self.replica.is_some()
+    }
+
+    /// Replicates positions to the metadata store as they advance, until canceled.
+    pub(crate) async fn replicate(&self) -> Result<(), StopReason> {
+        let mut local = self.local.subscribe();
+        // The sender lives as long as `self`.
+        while local.changed().await.is_ok() {
+            let point = local.borrow_and_update().clone();
+            self.replicate_one(point).await?;
+        }
+        Ok(())
+    }
+
+    /// Replicates the latest position unless the store already has it.
+    pub(crate) async fn replicate_last(&self) -> Result<(), StopReason> {
+        let point = self.local.borrow().clone();
+        if point == *self.replicated.lock().await {
+            return Ok(());
+        }
+        self.replicate_one(point).await
+    }
+
+    async fn replicate_one(&self, point: Option<ResumePoint>) -> Result<(), StopReason> {
+        let (Some(replica), Some(point)) = (&self.replica, point) else {
+            return Ok(());
+        };
+        // Source partitions that have produced nothing in this run keep their starting position.
+        let mut merged = self.start_position.clone();
+        source_position::merge(&mut merged, &point.position);
+        let merged = merged.as_ref().unwrap_or(&point.position);
+        let result = match &point.operator_state {
+            Some(operator_state) => replica.keep_with(merged, operator_state).await,
+            None => replica.keep(merged).await,
+        };
+        result.map_err(|error| StopReason::failed(error.to_string()))?;
+        // I2: after a takeover, the source is never ahead of the store.
+        self.safe.send_replace(Some(point.position.clone()));
+        *self.replicated.lock().await = Some(point);
+        Ok(())
+    }
+
+    fn batch(
+        &self,
+        (cursors, first): (&[u64], u64),
+        written: &LastCheckpoint,
+        low: &super::progress::ProgressMark,
+    ) -> Batch {
+        let mut batch = Batch::new();
+        match &self.buffer {
+            WorkflowBuffer::File(file) => {
+                for (index, (sink, next)) in self.sinks.iter().zip(cursors).enumerate() {
+                    if written.cursors.get(index) != Some(next) {
+                        let stream = file.name().clone();
+                        let cursor = StoredCursor {
+                            next: *next,
+                            epoch: self.epoch,
+                            stream,
+                        };
+                        batch.set(&keys::cursor(&self.scope, sink), &cursor.to_bytes());
+                    }
+                }
+                batch.trim(file.stream_id(), Seq(first));
+            }
+            WorkflowBuffer::Ring(_) => {
+                if let (Some(key), Some(position)) = (&self.position_key, &low.position) {
+                    source_position::put(&mut batch, key, position);
+                }
+            }
+        }
+        // I8: cursors may use the reserved disk space.
+        batch.reserved();
+        batch
+    }
+
+    /// I5: cursors are written only under the latest epoch.
+    fn check_epoch(&self, log: &DataLog) -> Result<(), StopReason> {
+        let latest = crate::storage::epoch::latest(log.log(), &self.scope);
+        if latest == self.epoch {
+            return Ok(());
+        }
+        let own = self.epoch;
+        Err(StopReason::failed(format!(
+            "fenced by a newer owner with epoch {latest}; this node has epoch {own}"
+        )))
+    }
+}
+
+fn send_if_changed<T: PartialEq>(to: &watch::Sender<Option<T>>, new: Option<T>) {
+    to.send_if_modified(|current| {
+        let moved = *current != new;
+        if moved {
+            *current = new;
+        }
+        moved
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cursor_round_trip() {
+        let cursor = StoredCursor {
+            next: 7,
+            epoch: 9,
+            stream: "buf/w/1".into(),
+        };
+        assert_eq!(
+            StoredCursor::from_bytes(&cursor.to_bytes().into()),
+            Some(cursor)
+        );
+        assert_eq!(
+            StoredCursor::from_bytes(&Bytes::from_static(b"short")),
+            None
+        );
+    }
+}

@@ -1,0 +1,194 @@
+//! Buffers fenced by another owner. They are renamed and drained later, or discarded.
+//!
+//! Everything tied to the sequence numbers of one buffer stream is stored under a *scope*: the
+//! workflow ID for the active buffer, and `{workflow}~{instance}` for an orphaned one. IDs never
+//! contain `~`.
+
+use hermod_wal::{Batch, Log, StreamId};
+
+use crate::{
+    plan::AcknowledgmentLevel,
+    storage::{cursor::StoredCursor, epoch, keys, row_schemas},
+};
+
+/// A buffer stream, either active or orphaned.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BufferBacklog {
+    /// ID of the workflow.
+    pub workflow: String,
+    /// Scope under which the buffer is stored. For the active buffer, this is the workflow ID.
+    pub scope: String,
+    /// Name of the stream.
+    pub stream: String,
+    /// Epoch of the buffer's last owner.
+    pub epoch: u64,
+    /// First sequence number that at least one sink has not passed.
+    pub cursor: u64,
+    /// Sequence number of the next message.
+    pub end: u64,
+}
+
+impl BufferBacklog {
+    /// Returns whether another owner has fenced the buffer.
+    pub fn is_set_aside(&self) -> bool {
+        self.scope != self.workflow
+    }
+
+    /// Returns the number of messages waiting for at least one sink.
+    pub fn messages(&self) -> u64 {
+        self.end.saturating_sub(self.cursor)
+    }
+}
+
+/// Lists all buffer streams in the log, including orphaned ones.
+pub(crate) fn backlogs(log: &Log) -> Vec<BufferBacklog> {
+    let registers = log.registers(keys::BUFFERS);
+    let scopes = registers
+        .iter()
+        .filter_map(|(name, _)| name.strip_prefix(keys::BUFFERS));
+    scopes.filter_map(|scope| backlog(log, scope)).collect()
+}
+
+/// Returns the buffer of a scope, if there is one.
+pub(crate) fn backlog(log: &Log, scope: &str) -> Option<BufferBacklog> {
+    let (stream, id) = stream_of(log, scope)?;
+    let bounds = log.bounds(id)?;
+    let prefix = keys::cursors(scope);
+    let cursors = log.registers(&prefix).into_iter().filter_map(|(_, bytes)| {
+        let cursor = StoredCursor::from_bytes(&bytes)?;
+        (*cursor.stream == *stream).then_some(cursor.next)
+    });
+    let cursor = cursors.min().unwrap_or(bounds.first.0);
+    Some(BufferBacklog {
+        workflow: scope.split('~').next().unwrap_or(scope).to_owned(),
+        scope: scope.to_owned(),
+        stream,
+        epoch: epoch::latest(log, scope),
+        cursor: cursor.max(bounds.first.0),
+        end: bounds.durable.0,
+    })
+}
+
+pub(crate) fn stream_of(log: &Log, scope: &str) -> Option<(String, StreamId)> {
+    let name = log.register(&keys::buffer(scope))?;
+    let name = String::from_utf8(name.to_vec()).ok()?;
+    let id = log.find_stream(&name)?;
+    Some((name, id))
+}
+
+/// Returns whether the workflow's data in the log predates this node's current ownership.
+///
+/// Data whose epoch was not issued by a store is this node's own history and stays in use.
+pub(crate) fn is_fenced(log: &Log, workflow: &str, store: &str, since: u64) -> bool {
+    let latest = epoch::latest(log, workflow);
+    match log.register(&keys::store(workflow)) {
+        Some(stored) if stored == store.as_bytes() => latest < since,
+        Some(_) => true,
+        None => false,
+    }
+}
+
+/// What happened to a fenced buffer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FencedBufferOutcome {
+    /// There was no buffer, or it had no backlog.
+    Nothing,
+    /// The buffer was dropped, because at level `delivered` the source still has its backlog.
+    Discarded {
+        /// Number of messages that were dropped.
+        messages: u64,
+    },
+    /// The buffer is orphaned until it is drained. Applies at level `durable`, and at `delivered`
+    /// if it holds replayed dead letters, which no source has.
+    Stranded(BufferBacklog),
+}
+
+/// Decides what to do with a fenced buffer.
+pub(crate) fn classify(log: &Log, workflow: &str) -> FencedBufferOutcome {
+    let Some(found) = backlog(log, workflow) else {
+        return FencedBufferOutcome::Nothing;
+    };
+    let delivered = is_level_delivered(log, workflow);
+    // I3: a replayed dead letter exists nowhere else.
+    let replays = replayed(log, workflow) > found.cursor;
+    match found.messages() {
+        0 => FencedBufferOutcome::Nothing,
+        messages if delivered && !replays => FencedBufferOutcome::Discarded { messages },
+        _ => {
+            let instance = found.stream.rsplit('/').next().unwrap_or_default();
+            let scope = format!("{workflow}~{instance}");
+            FencedBufferOutcome::Stranded(BufferBacklog { scope, ..found })
+        }
+    }
+}
+
+/// Returns whether a buffer was written at level `delivered`, so that the source still has
+/// everything except replayed dead letters.
+pub(crate) fn is_level_delivered(log: &Log, scope: &str) -> bool {
+    let level = log.register(&keys::level(scope));
+    level.is_some_and(|level| level == AcknowledgmentLevel::Delivered.as_str().as_bytes())
+}
+
+/// Returns the sequence number after the last replayed dead letter in a buffer.
+fn replayed(log: &Log, scope: &str) -> u64 {
+    let value = log.register(&keys::replayed(scope));
+    let bytes = value.and_then(|bytes| bytes.first_chunk::<8>().copied());
+    bytes.map_or(0, u64::from_le_bytes)
+}
+
+/// Adds to `batch` the changes that orphan or discard a fenced buffer.
+pub(crate) fn retire(log: &Log, workflow: &str, outcome: &FencedBufferOutcome, batch: &mut Batch) {
+    for (name, _) in log.registers(&keys::positions(workflow)) {
+        // The store's position is newer than that of a fenced owner.
+        batch.unset(&name);
+    }
+    let FencedBufferOutcome::Stranded(BufferBacklog { scope, .. }) = outcome else {
+        return remove_buffer(log, workflow, batch);
+    };
+    for name in registers(log, workflow) {
+        let value = log.register(&name).unwrap_or_default();
+        batch.set(&keys::rescoped(&name, workflow, scope), &value);
+        batch.unset(&name);
+    }
+}
+
+/// Adds to `batch` the removal of a buffer and all of its associated data.
+pub(crate) fn remove_buffer(log: &Log, scope: &str, batch: &mut Batch) {
+    if let Some((name, stream)) = stream_of(log, scope) {
+        row_schemas::remove_all(log, &name, batch);
+        batch.remove(stream);
+    }
+    let state_prefix = keys::operator_states(scope);
+    for stream in log.streams() {
+        if stream.name.starts_with(&state_prefix) {
+            batch.remove(stream.id);
+        }
+    }
+    for name in registers(log, scope) {
+        batch.unset(&name);
+    }
+}
+
+/// Returns the registers tied to the sequence numbers of a scope's buffer.
+fn registers(log: &Log, scope: &str) -> Vec<String> {
+    let single = [
+        keys::buffer(scope),
+        keys::epoch(scope),
+        keys::level(scope),
+        keys::replayed(scope),
+        keys::store(scope),
+    ];
+    let mut names: Vec<String> = single
+        .into_iter()
+        .filter(|name| log.register(name).is_some())
+        .collect();
+    let prefixes = [
+        keys::cursors(scope),
+        keys::graphs(scope),
+        keys::all_closed(scope),
+    ];
+    for prefix in prefixes {
+        names.extend(log.registers(&prefix).into_iter().map(|(name, _)| name));
+    }
+    names
+}

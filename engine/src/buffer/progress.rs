@@ -1,0 +1,263 @@
+//! Tracks each sink's cursor and the low watermark of all sinks, on which every acknowledgment is
+//! based.
+
+mod successes;
+
+use std::{
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::Position;
+use prometheus::IntCounter;
+use tokio::sync::{Notify, watch};
+
+use super::RingBuffer;
+use crate::storage::source_position;
+use successes::SuccessCounter;
+
+/// A point in the buffer. Everything below `next` is confirmed, dead-lettered or filtered out (I3).
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct ProgressMark {
+    pub(crate) next: u64,
+    /// Source position that this mark covers, if known.
+    pub(crate) position: Option<Position>,
+}
+
+impl ProgressMark {
+    /// Advances to a later mark.
+    pub(crate) fn advance_to(&mut self, later: Self) {
+        self.next = later.next;
+        match (&mut self.position, later.position) {
+            (Some(current), Some(later)) => current.merge(&later),
+            (current @ None, later) => *current = later,
+            (Some(_), None) => {}
+        }
+    }
+}
+
+/// Cursors of all sinks of a workflow.
+pub(crate) struct DeliveryProgress {
+    marks: Mutex<ProgressState>,
+    low: watch::Sender<ProgressMark>,
+    moved: Notify,
+    // Trimmed inline rather than by a task, because ingest may be waiting for the space.
+    ring: Option<Arc<RingBuffer>>,
+}
+
+#[derive(Default)]
+struct ProgressState {
+    sinks: Vec<SinkProgress>,
+    /// A position that arrived without messages. It applies once everything below its sequence
+    /// number is passed.
+    standalone: ProgressMark,
+    successes: Option<SuccessCounter>,
+}
+
+/// Progress of one sink.
+#[derive(Clone, Debug, Default)]
+struct SinkProgress {
+    mark: ProgressMark,
+    /// Sequence number after the messages that the mark's position came from.
+    position_seq: u64,
+}
+
+impl ProgressState {
+    /// I3, I4: the shared mark is the minimum, so an acknowledgment never covers an undelivered
+    /// message.
+    fn low(&self) -> ProgressMark {
+        let lowest = self.sinks.iter().min_by_key(|sink| sink.mark.next);
+        let SinkProgress {
+            mut mark,
+            position_seq,
+        } = lowest.cloned().unwrap_or_default();
+        if let Some(position) = &self.standalone.position
+            && (position_seq..=mark.next).contains(&self.standalone.next)
+        {
+            source_position::merge(&mut mark.position, position);
+        }
+        mark
+    }
+}
+
+impl DeliveryProgress {
+    /// Creates the tracker from each sink's cursor.
+    pub(crate) fn new(cursors: &[u64], ring: Option<Arc<RingBuffer>>) -> Self {
+        let at_cursor = |next: &u64| SinkProgress {
+            mark: ProgressMark {
+                next: *next,
+                position: None,
+            },
+            position_seq: 0,
+        };
+        let marks = ProgressState {
+            sinks: cursors.iter().map(at_cursor).collect(),
+            standalone: ProgressMark::default(),
+            successes: None,
+        };
+        let low = watch::Sender::new(marks.low());
+        Self {
+            marks: Mutex::new(marks),
+            low,
+            moved: Notify::new(),
+            ring,
+        }
+    }
+
+    /// Counts the messages that all sinks pass from now on, except those that are [excluded](Self::exclude).
+    pub(crate) fn count_successes(&self, counter: IntCounter) {
+        let mut marks = self.lock();
+        let from = marks.low().next;
+        marks.successes = Some(SuccessCounter::new(counter, from));
+    }
+
+    /// Records that messages were not processed successfully. Must be called before a cursor passes
+    /// them.
+    pub(crate) fn exclude(&self, messages: Range<u64>) {
+        if let Some(successes) = &mut self.lock().successes {
+            successes.exclude(messages);
+        }
+    }
+
+    /// Advances a sink's cursor. Everything that it passes must already be safe.
+    pub(crate) fn advance(&self, sink: usize, mark: ProgressMark) {
+        let mut marks = self.lock();
+        let Some(progress) = marks.sinks.get_mut(sink) else {
+            return;
+        };
+        debug_assert!(mark.next >= progress.mark.next, "a cursor never moves back");
+        if mark.position.is_some() {
+            progress.position_seq = mark.next;
+        }
+        progress.mark.advance_to(mark);
+        let low = marks.low();
+        if let Some(successes) = &mut marks.successes {
+            successes.advance(low.next);
+        }
+        drop(marks);
+        self.publish(low);
+    }
+
+    /// Records a position that arrived without messages. It takes effect once everything below
+    /// `next` is passed.
+    pub(crate) fn record_position(&self, next: u64, position: &Position) {
+        let mut marks = self.lock();
+        if marks.standalone.next != next {
+            // Messages have arrived since the earlier position, so it may be stale for their parts.
+            marks.standalone = ProgressMark {
+                next,
+                position: None,
+            };
+        }
+        source_position::merge(&mut marks.standalone.position, position);
+        let low = marks.low();
+        drop(marks);
+        self.publish(low);
+    }
+
+    fn publish(&self, low: ProgressMark) {
+        let freed = low.next;
+        self.low.send_if_modified(|current| {
+            // Sinks can get here out of order; the shared mark only moves forward.
+            let moved = low.next >= current.next && *current != low;
+            if moved {
+                *current = low;
+            }
+            moved
+        });
+        if let Some(ring) = &self.ring {
+            ring.trim(freed);
+        }
+        self.moved.notify_one();
+    }
+
+    /// Waits until a cursor has moved since the last call.
+    pub(crate) async fn moved(&self) {
+        self.moved.notified().await;
+    }
+
+    /// Wakes [`DeliveryProgress::moved`] without moving a cursor.
+    pub(crate) fn nudge(&self) {
+        self.moved.notify_one();
+    }
+
+    /// Returns every sink's cursor.
+    pub(crate) fn cursors(&self) -> Vec<u64> {
+        let cursor = |cursor: &SinkProgress| cursor.mark.next;
+        self.lock().sinks.iter().map(cursor).collect()
+    }
+
+    /// Returns the mark that all sinks have passed.
+    pub(crate) fn low(&self) -> ProgressMark {
+        self.low.borrow().clone()
+    }
+
+    /// Waits until all sinks have passed everything below `next`.
+    pub(crate) async fn passed(&self, next: u64) {
+        let mut low = self.low.subscribe();
+        // The sender lives as long as `self`, so the wait cannot fail.
+        let _closed = low.wait_for(|mark| mark.next >= next).await.is_err();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, ProgressState> {
+        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::TypedPosition;
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+
+    #[test]
+    fn i3_slowest_sink_holds_back_low_mark() {
+        let progress = DeliveryProgress::new(&[0, 0], None);
+        progress.advance(
+            0,
+            ProgressMark {
+                next: 50,
+                position: None,
+            },
+        );
+        assert_eq!(progress.low().next, 0);
+        progress.advance(
+            1,
+            ProgressMark {
+                next: 5,
+                position: None,
+            },
+        );
+        assert_eq!(progress.low().next, 5);
+    }
+
+    #[derive(Serialize, Deserialize)]
+    struct TestPosition(u64);
+
+    impl TypedPosition for TestPosition {
+        const VERSION: u16 = 1;
+        fn covers(&self, other: &Self) -> bool {
+            self.0 >= other.0
+        }
+    }
+
+    fn mark(next: u64, at: u64) -> ProgressMark {
+        ProgressMark {
+            next,
+            position: Some(Position::encode(1, &TestPosition(at))),
+        }
+    }
+
+    #[test]
+    fn i2_position_without_messages_applies_after_earlier_messages() {
+        let progress = DeliveryProgress::new(&[0], None);
+        progress.advance(0, mark(3, 30));
+        progress.record_position(5, &Position::encode(1, &TestPosition(60)));
+        assert_eq!(progress.low(), mark(3, 30));
+        progress.advance(0, mark(5, 50));
+        assert_eq!(progress.low(), mark(5, 60));
+        progress.advance(0, mark(6, 70));
+        assert_eq!(progress.low(), mark(6, 70));
+    }
+}

@@ -1,0 +1,97 @@
+//! Retains delivered messages for a while, so that users can inspect and resend them.
+//!
+//! Retained messages are evicted first: when the log or the workflow's buffer fills up, they are
+//! dropped before any new message is rejected.
+
+use std::{
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::{Duration, Instant},
+};
+
+use super::{FileBuffer, WorkflowBuffer, seek};
+use crate::{
+    plan::{RetentionPlan, WorkflowPlan},
+    primitives::clock,
+};
+
+/// Log utilization at which delivered messages are no longer retained.
+const UTILIZATION_MAX: f64 = 0.9;
+
+/// Interval between retention checks.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Enforces the retention policy of a buffer.
+pub(crate) struct BufferRetention {
+    plan: RetentionPlan,
+    file: Arc<FileBuffer>,
+    /// First retained sequence number as of the last check.
+    first: AtomicU64,
+    last_check: Mutex<Option<Instant>>,
+}
+
+impl BufferRetention {
+    /// Returns `None` unless the workflow has a file buffer and retains delivered messages.
+    pub(crate) fn new(plan: &WorkflowPlan, buffer: &WorkflowBuffer) -> Option<Self> {
+        let WorkflowBuffer::File(file) = buffer else {
+            return None;
+        };
+        Some(Self {
+            plan: plan.retention()?,
+            file: file.clone(),
+            first: AtomicU64::new(0),
+            last_check: Mutex::default(),
+        })
+    }
+
+    /// Returns the first sequence number to retain, given that all sinks have passed everything
+    /// below `low`.
+    pub(crate) async fn first_retained(self: &Arc<Self>, low: u64) -> u64 {
+        if !self.is_due() {
+            return self.first.load(Relaxed).min(low);
+        }
+        let retention = self.clone();
+        // This reads from disk.
+        let found =
+            tokio::task::spawn_blocking(move || retention.compute_first_retained(low)).await;
+        // If the check did not finish, for example during shutdown, evict nothing.
+        let found = found.unwrap_or_default().min(low);
+        self.first.fetch_max(found, Relaxed);
+        self.first.load(Relaxed).min(low)
+    }
+
+    fn is_due(&self) -> bool {
+        let mut last_check = self
+            .last_check
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let is_due = last_check.is_none_or(|at| at.elapsed() >= CHECK_INTERVAL);
+        if is_due {
+            *last_check = Some(Instant::now());
+        }
+        is_due
+    }
+
+    fn compute_first_retained(&self, low: u64) -> u64 {
+        let (log, stream) = (self.file.log(), self.file.stream_id());
+        let (first, end) = self.file.bounds();
+        if first >= low || log.fullness() >= UTILIZATION_MAX {
+            return low;
+        }
+        let bytes = log.stream_bytes(stream).unwrap_or_default();
+        let bytes_per_message = (bytes / (end - first).max(1)).max(1);
+        let backlog_bytes = (end - low) * bytes_per_message;
+        // I8: keep a quarter of the workflow's quota free for messages that arrive before the next
+        // check.
+        let available = log.quota_usage(stream).map_or(u64::MAX, |usage| {
+            let needed = backlog_bytes + usage.used_bytes.saturating_sub(bytes);
+            (usage.limit_bytes / 4 * 3).saturating_sub(needed)
+        });
+        let by_size = low.saturating_sub(self.plan.bytes.min(available) / bytes_per_message);
+        let from = first.max(by_size);
+        let oldest = clock::now_ms() - i64::try_from(self.plan.duration_ms).unwrap_or(i64::MAX);
+        seek::first_at(log, stream, (from, low), oldest)
+    }
+}

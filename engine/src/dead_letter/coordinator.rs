@@ -1,0 +1,138 @@
+//! Coordinates automatic replay with the source and the sinks: when they may start, and which sinks
+//! have had an outage.
+
+use std::{
+    collections::BTreeSet,
+    mem,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use hermod_sdk::Text;
+use tokio::{sync::Notify, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+/// How long after startup pushed messages wait for prioritized dead letters.
+const PUSH_WAIT: Duration = Duration::from_secs(5);
+
+/// Automatic replay state shared with the workflow's other components.
+pub(crate) struct ReplayCoordinator {
+    is_enabled: bool,
+    since: Instant,
+    /// Canceled once the keys with open dead letters are indexed, which lets sinks start.
+    indexed: CancellationToken,
+    /// Canceled once prioritized dead letters are in the buffer, which lets the source start.
+    replayed: CancellationToken,
+    outages: Mutex<SinkOutages>,
+    notify: Notify,
+}
+
+/// Sinks that have had an outage.
+#[derive(Default)]
+struct SinkOutages {
+    /// Sinks with dead letters from an ongoing outage.
+    exhausted: BTreeSet<Text>,
+    /// Sinks that are reachable again.
+    recovered: BTreeSet<Text>,
+}
+
+/// Sinks whose outage has ended.
+pub(crate) struct RecoveredSinks {
+    pub(crate) sinks: BTreeSet<Text>,
+    /// Whether the outage of any of them produced dead letters.
+    pub(crate) has_dead_letters: bool,
+}
+
+impl ReplayCoordinator {
+    /// Creates the coordinator. If automatic replay is disabled, all waits return immediately.
+    pub(crate) fn new(is_enabled: bool) -> Self {
+        let recovery = Self {
+            is_enabled,
+            since: Instant::now(),
+            indexed: CancellationToken::new(),
+            replayed: CancellationToken::new(),
+            outages: Mutex::default(),
+            notify: Notify::new(),
+        };
+        if !is_enabled {
+            recovery.indexed.cancel();
+            recovery.replayed.cancel();
+        }
+        recovery
+    }
+
+    /// Waits until sinks may start.
+    pub(crate) async fn wait_until_indexed(&self) {
+        self.indexed.cancelled().await;
+    }
+
+    /// Waits until the source may start.
+    pub(crate) async fn wait_for_startup_replay(&self) {
+        self.replayed.cancelled().await;
+    }
+
+    /// Waits for a limited time until prioritized dead letters are buffered ahead of pushed
+    /// messages.
+    pub(crate) async fn wait_before_push(&self) {
+        if !self.replayed.is_cancelled() {
+            let until = self.since + PUSH_WAIT;
+            drop(tokio::time::timeout_at(until, self.wait_for_startup_replay()).await);
+        }
+    }
+
+    /// Records that messages were dead-lettered because their sink was unreachable.
+    pub(crate) fn record_retries_exhausted(&self, sink: &Text) {
+        if self.is_enabled {
+            self.lock().exhausted.insert(sink.clone());
+        }
+    }
+
+    /// Records that a sink's outage has ended.
+    pub(crate) fn record_recovered(&self, sink: &Text) {
+        if self.is_enabled {
+            self.lock().recovered.insert(sink.clone());
+            self.notify.notify_one();
+        }
+    }
+
+    /// Returns whether dead letters are replayed automatically.
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.is_enabled
+    }
+
+    /// Lets sinks start, because the keys with open dead letters are indexed.
+    pub(crate) fn mark_indexed(&self) {
+        self.indexed.cancel();
+    }
+
+    /// Lets the source start, because prioritized dead letters are in the buffer.
+    pub(crate) fn mark_startup_replayed(&self) {
+        self.replayed.cancel();
+    }
+
+    /// Waits until a sink's outage ends.
+    pub(crate) async fn wait_for_recovery(&self) {
+        self.notify.notified().await;
+    }
+
+    /// Returns the sinks with dead letters from an ongoing outage.
+    pub(crate) fn exhausted_sinks(&self) -> BTreeSet<Text> {
+        self.lock().exhausted.clone()
+    }
+
+    /// Returns the sinks that have recovered since the last call, and forgets their outages.
+    pub(crate) fn take_recovered(&self) -> RecoveredSinks {
+        let mut outages = self.lock();
+        let sinks = mem::take(&mut outages.recovered);
+        let has_dead_letters = sinks.iter().any(|sink| outages.exhausted.contains(sink));
+        outages.exhausted.retain(|sink| !sinks.contains(sink));
+        RecoveredSinks {
+            sinks,
+            has_dead_letters,
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, SinkOutages> {
+        self.outages.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

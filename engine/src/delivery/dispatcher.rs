@@ -1,0 +1,184 @@
+//! The dispatcher reads the buffer once, evaluates the graph once, and feeds every sink that keeps
+//! up.
+//!
+//! With `on_slow_sink: lag`, a sink whose queue is full *detaches*: it keeps the work already
+//! evaluated for it, reads the buffer on its own, evaluates only its own path, and rejoins once it
+//! has caught up with the dispatcher's claimed offset. With `block`, the dispatcher waits for the
+//! sink instead.
+
+mod evaluator;
+mod failures;
+mod feed;
+mod membership;
+mod prefetch;
+mod preparation;
+mod reauthenticating;
+mod transactions;
+mod versions;
+
+use std::time::Duration;
+
+use hermod_sdk::{Position, SinkRecord};
+use tokio::sync::{mpsc, watch};
+
+use crate::{
+    buffer::{BufferEntry, BufferRead, ChunkLimit, LostRange},
+    graph::SinkSet,
+    observe::status::WorkflowStatusReporter,
+    plan::OnSlowSink,
+    primitives::{compute::SLICE as TURN, stop::StopReason},
+};
+
+pub(crate) use evaluator::{ChunkEvaluator, EvaluatorContext};
+pub(crate) use feed::SinkFeed;
+pub(crate) use membership::DispatcherMembership;
+pub(crate) use prefetch::ChunkPrefetcher;
+pub(crate) use transactions::{TransactionBoundaries, TransactionalSources};
+pub(crate) use versions::{GraphVersion, GraphVersions};
+
+/// Maximum number of messages and bytes to evaluate at a time.
+pub(crate) const CHUNK_LIMIT: ChunkLimit = ChunkLimit {
+    messages: 4096,
+    bytes: 1 << 20,
+};
+
+/// Maximum number of evaluated chunks queued per sink (I9), each bounded by [`CHUNK_LIMIT`].
+pub(crate) const SINK_QUEUE_CAPACITY: usize = 4;
+
+/// How long the dispatcher waits for its only attached sink: longer than an fsync, but short
+/// compared with an outage.
+const SOLE_SINK_WAIT: Duration = Duration::from_millis(250);
+
+/// The next unit of work for a sink.
+#[derive(Debug, Default)]
+pub(crate) struct SinkWork {
+    /// Messages routed to this sink, in log order.
+    pub(crate) records: Vec<SinkRecord>,
+    /// Sequence number after the last message that this work covers, including filtered messages.
+    pub(crate) next: u64,
+    /// Source position after this work, if known.
+    pub(crate) position: Option<Position>,
+    /// Transaction boundaries among the covered messages.
+    pub(crate) boundaries: TransactionBoundaries,
+    /// Messages before `next` that were lost to corruption. If set, there are no records.
+    pub(crate) lost: Option<LostRange>,
+}
+
+impl SinkWork {
+    /// Creates the work for lost messages. A sink's cursor passes them only after a dead letter is
+    /// written (I3).
+    fn lost(hole: LostRange) -> Self {
+        Self {
+            next: hole.to,
+            boundaries: TransactionBoundaries::ended(hole.to),
+            lost: Some(hole),
+            ..Self::default()
+        }
+    }
+}
+
+/// The dispatcher task.
+pub(crate) struct Dispatcher {
+    pub(crate) reader: ChunkPrefetcher,
+    pub(crate) evaluator: ChunkEvaluator,
+    pub(crate) membership: std::sync::Arc<DispatcherMembership>,
+    pub(crate) queues: Vec<(mpsc::Sender<SinkWork>, OnSlowSink)>,
+    pub(crate) status: WorkflowStatusReporter,
+}
+
+impl Dispatcher {
+    /// Runs until `end` is set and everything below it has been dispatched.
+    pub(crate) async fn run(
+        mut self,
+        mut end: watch::Receiver<Option<u64>>,
+    ) -> Result<(), StopReason> {
+        loop {
+            let next = self.membership.claimed();
+            if end.borrow_and_update().is_some_and(|end| next >= end) {
+                return Ok(());
+            }
+            let found = tokio::select! {
+                found = self.reader.next() => found?,
+                changed = end.changed() => match changed {
+                    Ok(()) => continue,
+                    Err(_) => return Ok(()),
+                },
+            };
+            match found {
+                BufferRead::Entries(mut entries) => {
+                    while !entries.is_empty() {
+                        let rest = entries.split_off(self.evaluator.chunk_len(&entries));
+                        let next = entries.last().map_or(next, |last| last.seq + 1);
+                        let sinks = self.membership.claim(next);
+                        self.evaluate(entries, sinks).await?;
+                        entries = rest;
+                    }
+                }
+                BufferRead::Lost(hole) => {
+                    let sinks = self.membership.claim(hole.to);
+                    let work = (0..self.queues.len()).map(|_| SinkWork::lost(hole.clone()));
+                    self.dispatch(work.collect(), sinks).await;
+                }
+            }
+        }
+    }
+
+    /// Evaluates and dispatches claimed entries, in several chunks if the steps produce a lot of
+    /// output.
+    async fn evaluate(
+        &mut self,
+        mut entries: Vec<BufferEntry>,
+        mut sinks: SinkSet,
+    ) -> Result<(), StopReason> {
+        while !entries.is_empty() {
+            let mut chunk = self.evaluator.evaluate(entries, sinks).await?;
+            entries = std::mem::take(&mut chunk.rest);
+            // A sink that detaches reads the rest on its own.
+            sinks = sinks.without(self.dispatch(chunk.into_work(), sinks).await);
+        }
+        Ok(())
+    }
+
+    /// Sends each sink its work, and returns the sinks that detached as a result.
+    async fn dispatch(&mut self, work: Vec<SinkWork>, sinks: SinkSet) -> SinkSet {
+        let mut detached = SinkSet::default();
+        for (sink, work) in work.into_iter().enumerate() {
+            let Some((queue, on_slow)) = self.queues.get(sink) else {
+                continue;
+            };
+            if !sinks.contains(sink) {
+                continue;
+            }
+            match on_slow {
+                // A closed queue means that the sink's writer has stopped, which ends the pipeline.
+                OnSlowSink::Block => drop(queue.send(work).await),
+                OnSlowSink::Lag => {
+                    if let Some(work) = offer(queue, work, sinks.is_only(sink)).await {
+                        self.status.set_lagging(sink, true);
+                        self.membership.detach(sink, work);
+                        detached.insert(sink);
+                    }
+                }
+            }
+        }
+        detached
+    }
+}
+
+/// Queues work for a sink, or returns it if the queue is full.
+///
+/// A sink that is the only one attached gets a grace period: it delays no other sink, and detaching
+/// would make it read and evaluate everything again. A closed queue means that the sink's writer
+/// has stopped, which ends the pipeline.
+async fn offer(queue: &mpsc::Sender<SinkWork>, work: SinkWork, is_alone: bool) -> Option<SinkWork> {
+    match queue.try_send(work) {
+        Err(mpsc::error::TrySendError::Full(work)) if is_alone => {
+            match queue.send_timeout(work, SOLE_SINK_WAIT).await {
+                Err(mpsc::error::SendTimeoutError::Timeout(work)) => Some(work),
+                _ => None,
+            }
+        }
+        Err(mpsc::error::TrySendError::Full(work)) => Some(work),
+        _ => None,
+    }
+}

@@ -1,0 +1,511 @@
+//! Evaluates chunks of the buffer: runs the graph, routes replayed dead letters, and dead-letters
+//! failed messages.
+
+mod deferred;
+mod guarded;
+mod lookups;
+
+use std::{sync::Arc, time::Instant};
+
+use hermod_sdk::{Position, SinkRecord, Text};
+use prometheus::IntCounter;
+
+use super::{
+    GraphVersion, GraphVersions, SinkWork, TURN, TransactionBoundaries, TransactionalSources,
+    failures::{FailedMessage, FailureRecorder},
+    preparation::{prepare, prepare_encoders},
+};
+use crate::{
+    buffer::{BufferEntry, progress::DeliveryProgress},
+    dead_letter::{DeadLetterQueue, crash_guard::CrashWatch},
+    graph::{EvaluationOutput, SinkSet},
+    observe::{
+        counters::EvaluatorCounters,
+        metrics::EngineMetrics,
+        status::WorkflowStatusReporter,
+        tap::{TapChunkSession, TapObserver, TapRegistry},
+    },
+    primitives::{compute::ComputePool, panics, stop::StopReason},
+    storage::{
+        envelope::{ReplayInfo, ReplayOf, ReplayTarget},
+        source_position,
+    },
+};
+use deferred::DeferredObserver;
+
+/// I9: output size at which a chunk ends early. Steps can turn a MiB of small messages into
+/// gigabytes.
+const OUTPUT_BYTES_MAX: usize = 32 << 20;
+
+/// Result of evaluating a chunk of the buffer.
+pub(crate) struct EvaluatedChunk {
+    /// Records by sink.
+    pub(crate) records: Vec<Vec<SinkRecord>>,
+    pub(crate) next: u64,
+    pub(crate) position: Option<Position>,
+    pub(crate) boundaries: TransactionBoundaries,
+    /// Entries that were not evaluated because the output had reached [`OUTPUT_BYTES_MAX`].
+    pub(crate) rest: Vec<BufferEntry>,
+}
+
+impl EvaluatedChunk {
+    /// Splits the chunk into work for each sink.
+    pub(crate) fn into_work(self) -> Vec<SinkWork> {
+        let Self {
+            records,
+            next,
+            position,
+            boundaries,
+            ..
+        } = self;
+        let work = records.into_iter().map(|records| SinkWork {
+            records,
+            next,
+            position: position.clone(),
+            boundaries: boundaries.clone(),
+            lost: None,
+        });
+        work.collect()
+    }
+}
+
+/// Evaluates chunks. The dispatcher has one, as does each lagging sink.
+pub(crate) struct ChunkEvaluator {
+    /// `None` while it is running on a compute thread.
+    graph: Option<Box<GraphEvaluator>>,
+    /// `None` if the graph only routes messages to sinks.
+    compute: Option<Arc<ComputePool>>,
+    is_busy: bool,
+    failures: FailureRecorder,
+}
+
+/// The part of an evaluator that runs the steps. It never writes to the log, because it can outlive
+/// its workflow by one message.
+struct GraphEvaluator {
+    versions: GraphVersions,
+    only_replays: bool,
+    transactions: TransactionalSources,
+    sinks: Arc<[Text]>,
+    crash_watch: Option<CrashWatch>,
+    status: WorkflowStatusReporter,
+    metrics: EngineMetrics,
+    workflow: Text,
+    filtered: IntCounter,
+    taps: Arc<TapRegistry>,
+    // Only the dispatcher counts messages; a sink that is catching up sees them a second time.
+    counts_messages: bool,
+    out: EvaluationOutput,
+    counting: EvaluatorCounters,
+    tap_sessions: Vec<TapChunkSession>,
+    deferred_events: DeferredObserver,
+}
+
+/// Output accumulated for a chunk so far.
+struct ChunkOutput<'a> {
+    /// Records by sink.
+    records: &'a mut [Vec<SinkRecord>],
+    failures: &'a mut Vec<FailedMessage>,
+}
+
+/// Adds up the size of records as they are appended.
+#[derive(Default)]
+struct OutputMeter {
+    /// Number of records counted so far, by sink.
+    counted: Vec<usize>,
+    bytes: usize,
+}
+
+impl OutputMeter {
+    fn is_full(&mut self, records: &[Vec<SinkRecord>]) -> bool {
+        self.counted.resize(records.len(), 0);
+        for (records, counted) in records.iter().zip(&mut self.counted) {
+            let sizes = records[*counted..].iter().map(|it| it.message.size());
+            self.bytes += sizes.sum::<usize>();
+            *counted = records.len();
+        }
+        self.bytes >= OUTPUT_BYTES_MAX
+    }
+}
+
+/// State shared by the evaluators of a workflow.
+#[derive(Clone)]
+pub(crate) struct EvaluatorContext {
+    pub(crate) versions: GraphVersions,
+    /// Whether to skip everything except replayed dead letters, because the source still has the
+    /// other messages.
+    pub(crate) only_replays: bool,
+    pub(crate) transactions: TransactionalSources,
+    pub(crate) sinks: Arc<[Text]>,
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) metrics: EngineMetrics,
+    pub(crate) workflow: Text,
+    pub(crate) source: Text,
+    pub(crate) taps: Arc<TapRegistry>,
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) compute: Arc<ComputePool>,
+    pub(crate) crash_watch: Option<CrashWatch>,
+}
+
+impl ChunkEvaluator {
+    pub(crate) fn new(cx: EvaluatorContext, is_dispatcher: bool) -> Self {
+        Self {
+            compute: cx.versions.computes().then(|| cx.compute.clone()),
+            is_busy: false,
+            failures: FailureRecorder::new(&cx),
+            graph: Some(Box::new(GraphEvaluator::new(cx, is_dispatcher))),
+        }
+    }
+
+    /// Returns how many leading entries can be evaluated as one chunk.
+    pub(crate) fn chunk_len(&self, entries: &[BufferEntry]) -> usize {
+        let graph = self.graph.as_ref();
+        graph.map_or(entries.len(), |graph| graph.chunk_len(entries))
+    }
+
+    /// Evaluates entries for the given sinks. Dead letters for failed messages are on disk when
+    /// this returns.
+    ///
+    /// Not cancel-safe: a caller that drops the future must stop permanently.
+    pub(crate) async fn evaluate(
+        &mut self,
+        entries: Vec<BufferEntry>,
+        enabled_sinks: SinkSet,
+    ) -> Result<EvaluatedChunk, StopReason> {
+        let interrupted =
+            || StopReason::failed("an earlier evaluation of the steps was interrupted");
+        let mut graph = self.graph.take().ok_or_else(interrupted)?;
+        let evaluation = async move {
+            let evaluated = graph.evaluate(entries, enabled_sinks).await;
+            (graph, evaluated)
+        };
+        let (graph, evaluated) = match &self.compute {
+            // I13: the cost of a message is unpredictable, so steps never run on the runtime's
+            // threads.
+            Some(pool) => pool.run(Box::pin(evaluation), &mut self.is_busy).await?,
+            None => evaluation.await,
+        };
+        self.graph = Some(graph);
+        let (chunk, failures) = evaluated?;
+        self.failures.record(failures).await?;
+        Ok(chunk)
+    }
+}
+
+impl GraphEvaluator {
+    fn new(cx: EvaluatorContext, is_dispatcher: bool) -> Self {
+        Self {
+            filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
+            crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
+            versions: cx.versions,
+            only_replays: cx.only_replays,
+            transactions: cx.transactions,
+            sinks: cx.sinks,
+            status: cx.status,
+            metrics: cx.metrics,
+            workflow: cx.workflow,
+            taps: cx.taps,
+            counts_messages: is_dispatcher,
+            out: EvaluationOutput::default(),
+            counting: EvaluatorCounters::default(),
+            tap_sessions: Vec::new(),
+            deferred_events: DeferredObserver::default(),
+        }
+    }
+
+    /// Returns how many leading entries can be evaluated as one chunk. A compressed entry can
+    /// expand greatly, so it is evaluated alone (I9).
+    fn chunk_len(&self, entries: &[BufferEntry]) -> usize {
+        let is_compressed = |entry: &BufferEntry| {
+            let version = self.versions.for_seq(entry.seq);
+            let decoder = version.and_then(|version| version.graph.decoder_of(&entry.message));
+            let decoder = decoder.filter(|_| self.needs_decoding(entry));
+            decoder.is_some_and(|decoder| {
+                panics::catch(|| decoder.is_packed(&entry.message)).unwrap_or(true)
+            })
+        };
+        let first = entries.iter().position(is_compressed);
+        first.unwrap_or(entries.len()).max(1).min(entries.len())
+    }
+
+    /// Evaluates entries for the given sinks.
+    async fn evaluate(
+        &mut self,
+        entries: Vec<BufferEntry>,
+        enabled_sinks: SinkSet,
+    ) -> Result<(EvaluatedChunk, Vec<FailedMessage>), StopReason> {
+        let expected = |sink| usize::from(enabled_sinks.contains(sink)) * entries.len();
+        let sinks = 0..self.sinks.len();
+        let mut records: Vec<_> = sinks.map(expected).map(Vec::with_capacity).collect();
+        let end = entries.last().map_or(0, |entry| entry.seq + 1);
+        let computes = self.versions.computes();
+        // Without steps the chunk cannot end early, so its position is known up front.
+        let positions = entries.iter().filter_map(|it| it.message.position.as_ref());
+        let mut position = source_position::after_all(positions.filter(|_| !computes));
+        let (mut boundaries, mut meter) =
+            (TransactionBoundaries::default(), OutputMeter::default());
+        let mut failures = Vec::new();
+        let mut slice_start = Instant::now();
+        // A chunk usually has a single graph version; its counts are accumulated and published
+        // together.
+        let mut current: Option<Arc<GraphVersion>> = None;
+        let (mut entries, mut next) = (entries.into_iter(), end);
+        while !(computes && meter.is_full(&records))
+            && let Some(entry) = entries.next()
+        {
+            next = entry.seq + 1;
+            self.track_transaction(&entry, &mut boundaries);
+            if computes && let Some(later) = &entry.message.position {
+                source_position::merge(&mut position, later);
+            }
+            let Some(version) = self.versions.for_seq(entry.seq) else {
+                continue;
+            };
+            let version = match current.take() {
+                Some(current) if Arc::ptr_eq(&current, version) => current,
+                before => {
+                    self.switch_version((before, version.clone()), enabled_sinks, end)
+                        .await?
+                }
+            };
+            if let Some(decoder) = version.graph.decoder_of(&entry.message)
+                && self.needs_decoding(&entry)
+            {
+                let reporting = (&self.status, &self.workflow);
+                prepare(decoder, &entry.message, reporting).await?;
+            }
+            let mut into = ChunkOutput {
+                records: &mut records,
+                failures: &mut failures,
+            };
+            let (following, route) = (entries.as_slice(), (&*version, enabled_sinks));
+            if let Some(key) = self.crash_key(&entry) {
+                self.evaluate_guarded((entry, key), following, route, &mut into)
+                    .await?;
+            } else if version.has_lookups {
+                self.evaluate_with_lookups((entry, None), following, route, &mut into)
+                    .await?;
+            } else {
+                self.evaluate_one(entry, &version, enabled_sinks, &mut into);
+            }
+            if computes && slice_start.elapsed() > TURN {
+                // Yield to other tasks, however long a program takes per message.
+                tokio::task::yield_now().await;
+                slice_start = Instant::now();
+            }
+            current = Some(version);
+        }
+        if let Some(version) = current.as_deref().filter(|_| next < end) {
+            self.counting.release(&version.counters, next..end);
+        }
+        self.end(current.as_deref());
+        self.out.lookups.clear();
+        let chunk = EvaluatedChunk {
+            records,
+            next,
+            position,
+            boundaries,
+            rest: entries.collect(),
+        };
+        Ok((chunk, failures))
+    }
+
+    /// Switches to another graph version for messages below `end`.
+    async fn switch_version(
+        &mut self,
+        (before, version): (Option<Arc<GraphVersion>>, Arc<GraphVersion>),
+        enabled_sinks: SinkSet,
+        end: u64,
+    ) -> Result<Arc<GraphVersion>, StopReason> {
+        self.end(before.as_deref());
+        prepare_encoders(
+            &version.graph,
+            enabled_sinks,
+            (&self.status, &self.workflow),
+        )
+        .await?;
+        self.begin(&version, enabled_sinks, end);
+        Ok(version)
+    }
+
+    /// Records the entry's transaction membership, which sinks must preserve.
+    fn track_transaction(&self, entry: &BufferEntry, boundaries: &mut TransactionBoundaries) {
+        if !self.transactions.any() {
+            return;
+        }
+        // A replayed dead letter is never part of a transaction.
+        if entry.replay.is_none() && self.transactions.includes(&entry.message) {
+            boundaries.record(entry.seq, entry.message.position.is_some());
+        } else {
+            boundaries.record_standalone(entry.seq);
+        }
+    }
+
+    /// Returns whether the entry enters the graph as raw input, through the decoder.
+    fn needs_decoding(&self, entry: &BufferEntry) -> bool {
+        match entry.replay.as_ref().map(|replay| &replay.target) {
+            None => !self.only_replays,
+            Some(ReplayTarget::Decoder(_)) => true,
+            Some(ReplayTarget::Sinks(_) | ReplayTarget::Graph(_)) => false,
+        }
+    }
+
+    /// Returns whether an entry enters the graph as raw input, and for which sinks. Returns `None`
+    /// if it bypasses the graph.
+    fn route(&self, entry: &BufferEntry, enabled_sinks: SinkSet) -> Option<(bool, SinkSet)> {
+        match entry.replay.as_ref().map(|replay| &replay.target) {
+            Some(ReplayTarget::Sinks(_)) => None,
+            Some(ReplayTarget::Graph(names)) => {
+                Some((false, self.select_sinks(names, enabled_sinks)))
+            }
+            Some(ReplayTarget::Decoder(names)) => {
+                Some((true, self.select_sinks(names, enabled_sinks)))
+            }
+            None => (!self.only_replays).then_some((true, enabled_sinks)),
+        }
+    }
+
+    /// Evaluates an entry. Returns `false` if lookup results are missing; the evaluation then has
+    /// no effect and must be retried.
+    fn evaluate_one(
+        &mut self,
+        entry: BufferEntry,
+        version: &GraphVersion,
+        enabled_sinks: SinkSet,
+        output: &mut ChunkOutput<'_>,
+    ) -> bool {
+        let route = self.route(&entry, enabled_sinks);
+        let BufferEntry {
+            seq,
+            message,
+            replay,
+        } = entry;
+        let (target, replay_of) = replay.map_or(
+            (None, None),
+            |ReplayInfo {
+                 target,
+                 origin: replay_of,
+             }| (Some(target), replay_of),
+        );
+        if let Some(ReplayTarget::Sinks(names)) = target {
+            for (sink, output) in output.records.iter_mut().enumerate() {
+                if enabled_sinks.contains(sink) && names.contains(&self.sinks[sink]) {
+                    output.push(SinkRecord {
+                        seq,
+                        message: message.clone(),
+                    });
+                }
+            }
+        }
+        let Some((is_raw, enabled_sinks)) = route else {
+            return true;
+        };
+        let (graph, out, counting) = (&version.graph, &mut self.out, &mut self.counting);
+        counting.seq = seq;
+        if self.tap_sessions.is_empty() && !version.has_lookups {
+            if let Some(sink) = graph.passthrough_sink(&message, enabled_sinks, counting) {
+                if let Some(output) = output.records.get_mut(sink) {
+                    output.push(SinkRecord { seq, message });
+                }
+                return true;
+            }
+            graph.enter((message, is_raw), enabled_sinks, out, counting);
+        } else {
+            let entered = &message.clone();
+            let tapped = &mut TapObserver {
+                counters: counting,
+                sessions: &mut self.tap_sessions,
+                entered,
+            };
+            if version.has_lookups {
+                let (events, filtered) = (&mut self.deferred_events, out.filtered);
+                events.keeps_messages = !tapped.sessions.is_empty();
+                graph.enter((message, is_raw), enabled_sinks, out, events);
+                if out.lookups.has_missing() {
+                    events.clear();
+                    out.undo(filtered);
+                    return false;
+                }
+                events.replay(entered, tapped);
+            } else {
+                graph.enter((message, is_raw), enabled_sinks, out, tapped);
+            }
+        }
+        for (messages, output) in self.out.by_sink.iter_mut().zip(output.records.iter_mut()) {
+            output.extend(
+                messages
+                    .drain(..)
+                    .map(|message| SinkRecord { seq, message }),
+            );
+        }
+        self.take_failures(seq, replay_of, output);
+        true
+    }
+
+    fn take_failures(
+        &mut self,
+        seq: u64,
+        replay_of: Option<ReplayOf>,
+        output: &mut ChunkOutput<'_>,
+    ) {
+        let failures = self.out.failures.drain(..).map(|failure| FailedMessage {
+            seq,
+            failure,
+            replay_of,
+        });
+        output.failures.extend(failures);
+    }
+
+    fn select_sinks(&self, names: &[Text], enabled_sinks: SinkSet) -> SinkSet {
+        let mut set = SinkSet::default();
+        for (sink, name) in self.sinks.iter().enumerate() {
+            if enabled_sinks.contains(sink) && names.contains(name) {
+                set.insert(sink);
+            }
+        }
+        set
+    }
+
+    /// Starts evaluating messages of one version, all below `end`.
+    fn begin(&mut self, version: &GraphVersion, enabled_sinks: SinkSet, end: u64) {
+        let GraphVersion {
+            graph,
+            counters: tally,
+            ..
+        } = version;
+        self.counting.begin((graph, tally), enabled_sinks, end);
+        self.tap_sessions = self.taps.begin_chunk(graph);
+    }
+
+    /// Publishes the counts and tap samples collected since `begin`.
+    fn end(&mut self, version: Option<&GraphVersion>) {
+        let Some(GraphVersion {
+            graph,
+            counters: tally,
+            ..
+        }) = version
+        else {
+            return;
+        };
+        self.tap_sessions.drain(..).for_each(TapChunkSession::end);
+        if self.counts_messages {
+            self.filtered.inc_by(self.out.filtered);
+        }
+        self.out.clear();
+        let (metrics, workflow) = (&self.metrics, &*self.workflow);
+        self.counting.end(tally, |at, processed, errors| {
+            let node = &graph.steps()[at];
+            let labels = [workflow, &*node.id, node.kind];
+            metrics
+                .node_processed
+                .with_label_values(&labels)
+                .inc_by(processed);
+            if errors > 0 {
+                metrics
+                    .node_errors
+                    .with_label_values(&labels)
+                    .inc_by(errors);
+            }
+        });
+    }
+}

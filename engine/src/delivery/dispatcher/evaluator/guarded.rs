@@ -1,0 +1,60 @@
+//! Evaluates the backlog left by a crashed process, and quarantines any message that crashes it
+//! repeatedly (I13).
+
+use super::{ChunkOutput, GraphEvaluator};
+use crate::{
+    buffer::BufferEntry, dead_letter::crash_guard::CrashEvidence,
+    delivery::dispatcher::GraphVersion, graph::SinkSet, primitives::stop::StopReason,
+};
+
+impl GraphEvaluator {
+    /// Returns the crash guard's key for an entry, if the entry is being watched.
+    pub(super) fn crash_key(&self, entry: &BufferEntry) -> Option<u64> {
+        let watch = self.crash_watch.as_ref()?;
+        let is_watched = watch.covers(entry.seq);
+        is_watched.then(|| watch.key(None, entry.seq, &entry.message))
+    }
+
+    pub(super) async fn evaluate_guarded(
+        &mut self,
+        (entry, key): (BufferEntry, u64),
+        following: &[BufferEntry],
+        (version, enabled_sinks): (&GraphVersion, SinkSet),
+        output: &mut ChunkOutput<'_>,
+    ) -> Result<(), StopReason> {
+        let (Some(watch), Some((is_raw, sinks))) =
+            (&self.crash_watch, self.route(&entry, enabled_sinks))
+        else {
+            // The entry bypasses all steps.
+            self.evaluate_one(entry, version, enabled_sinks, output);
+            return Ok(());
+        };
+        let evidence = watch.evidence(key);
+        if let Some(evidence) = evidence.filter(|evidence| evidence.is_conclusive()) {
+            let (message, cause) = (
+                (entry.message, is_raw),
+                (evidence.crashes(), evidence.reason()),
+            );
+            let (out, counting) = (&mut self.out, &mut self.counting);
+            counting.seq = entry.seq;
+            version
+                .graph
+                .quarantine(message, cause, sinks, out, counting);
+            self.take_failures(
+                entry.seq,
+                entry.replay.and_then(|replay| replay.origin),
+                output,
+            );
+            return Ok(());
+        }
+        let attempt = watch.attempt(CrashEvidence::none(key)).await;
+        if version.has_lookups {
+            let (entry, route) = ((entry, Some(&attempt)), (version, enabled_sinks));
+            return self
+                .evaluate_with_lookups(entry, following, route, output)
+                .await;
+        }
+        attempt.execute(|| self.evaluate_one(entry, version, enabled_sinks, output));
+        Ok(())
+    }
+}

@@ -1,0 +1,168 @@
+//! Turns messages that failed in a step into dead letters.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use hermod_sdk::Text;
+use prometheus::IntCounter;
+
+use super::EvaluatorContext;
+use crate::{
+    buffer::progress::DeliveryProgress,
+    dead_letter::{
+        self, APPROVAL, DeadLetterOrigin, DeadLetterQueue, QUARANTINED, QUARANTINED_REPLAY,
+        UNDECODED, store_dead_letters,
+    },
+    graph::{FailureCause, StepFailure},
+    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    primitives::{clock, stop::StopReason},
+    storage::envelope::ReplayOf,
+};
+
+/// Maximum log lines per [`LOG_WINDOW`] and level. One request body can contain a hundred thousand
+/// invalid rows.
+const LOGGED_MAX: usize = 20;
+const LOG_WINDOW: Duration = Duration::from_secs(10);
+
+/// A buffered message that failed in a step.
+pub(super) struct FailedMessage {
+    pub(super) seq: u64,
+    pub(super) failure: StepFailure,
+    pub(super) replay_of: Option<ReplayOf>,
+}
+
+/// Stores, counts and logs the failures of one evaluator.
+pub(super) struct FailureRecorder {
+    sinks: Arc<[Text]>,
+    dead_letters: Option<DeadLetterQueue>,
+    progress: Arc<DeliveryProgress>,
+    status: WorkflowStatusReporter,
+    metrics: EngineMetrics,
+    workflow: Text,
+    errors: IntCounter,
+    error_lines: LogLimit,
+    warning_lines: LogLimit,
+}
+
+/// Rate limiter for log lines.
+#[derive(Default)]
+struct LogLimit {
+    since: Option<Instant>,
+    logged: usize,
+    suppressed: u64,
+}
+
+impl LogLimit {
+    /// Returns the number of suppressed lines if a line may be logged now, or `None` otherwise.
+    fn admit(&mut self) -> Option<u64> {
+        if self.since.is_none_or(|since| since.elapsed() >= LOG_WINDOW) {
+            (self.since, self.logged) = (Some(Instant::now()), 0);
+        }
+        if self.logged == LOGGED_MAX {
+            self.suppressed += 1;
+            return None;
+        }
+        self.logged += 1;
+        Some(std::mem::take(&mut self.suppressed))
+    }
+}
+
+impl FailureRecorder {
+    pub(super) fn new(cx: &EvaluatorContext) -> Self {
+        let stage = [&*cx.workflow, &*cx.source, "transform"];
+        Self {
+            sinks: cx.sinks.clone(),
+            dead_letters: cx.dead_letters.clone(),
+            progress: cx.progress.clone(),
+            status: cx.status.clone(),
+            metrics: cx.metrics.clone(),
+            workflow: cx.workflow.clone(),
+            errors: cx.metrics.errors.with_label_values(&stage),
+            error_lines: LogLimit::default(),
+            warning_lines: LogLimit::default(),
+        }
+    }
+
+    /// Writes the failures as dead letters, and waits until they are on disk.
+    pub(super) async fn record(&mut self, failures: Vec<FailedMessage>) -> Result<(), StopReason> {
+        let Some(first) = failures.first() else {
+            return Ok(());
+        };
+        self.errors.inc_by(failures.len() as u64);
+        let Some(dead_letters) = self.dead_letters.clone() else {
+            return Err(StopReason::failed(format!(
+                "a message failed in a step, and there is no write-ahead log for dead letters: {}",
+                first.failure.reason
+            )));
+        };
+        let time_ms = clock::now_ms();
+        let mut entries = Vec::with_capacity(failures.len());
+        for failed in failures {
+            self.progress.exclude(failed.seq..failed.seq + 1);
+            let cause = failed.failure.cause;
+            let entry = self.entry(failed, time_ms);
+            self.log(&entry, cause);
+            for sink in &entry.sinks {
+                let labels = [&*self.workflow, &**sink];
+                self.metrics.dead_letters.with_label_values(&labels).inc();
+            }
+            entries.push(entry);
+        }
+        let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
+        store_dead_letters(&dead_letters, &entries, status, metrics, workflow).await
+    }
+
+    fn entry(&self, failed: FailedMessage, time_ms: i64) -> dead_letter::DeadLetterEntry {
+        let FailedMessage {
+            failure, replay_of, ..
+        } = failed;
+        let (kind, attempts) = match failure.cause {
+            FailureCause::Crashes(deaths) if failure.is_raw => (QUARANTINED, deaths),
+            FailureCause::Crashes(deaths) => (QUARANTINED_REPLAY, deaths),
+            _ if failure.awaits_approval => (APPROVAL, 1),
+            _ if failure.is_raw => (UNDECODED, 1),
+            _ => ("transform", 1),
+        };
+        let sinks = self.sinks.iter().enumerate();
+        let sinks = sinks.filter(|(sink, _)| failure.sinks.contains(*sink));
+        dead_letter::DeadLetterEntry {
+            sinks: sinks.map(|(_, name)| name.clone()).collect(),
+            message: failure.message,
+            origin: DeadLetterOrigin::Node(failure.step),
+            kind: Text::from_static(kind),
+            reason: failure.reason,
+            attempts: attempts.into(),
+            time_ms,
+            replay_of,
+        }
+    }
+
+    fn log(&mut self, entry: &dead_letter::DeadLetterEntry, cause: FailureCause) {
+        let limit = match cause {
+            FailureCause::Step => &mut self.warning_lines,
+            FailureCause::Schema | FailureCause::Crashes(_) => &mut self.error_lines,
+        };
+        let Some(suppressed) = limit.admit() else {
+            return;
+        };
+        let suppressed = (suppressed > 0).then_some(suppressed);
+        let (workflow, id) = (&self.workflow, &entry.message.id);
+        let (origin, reason) = (&entry.origin, &entry.reason);
+        match cause {
+            FailureCause::Step => tracing::warn!(
+                %workflow, message_id = %id, %origin, %reason, suppressed,
+                "message became a dead letter"
+            ),
+            FailureCause::Schema => tracing::error!(
+                %workflow, message_id = %id, %origin, %reason, suppressed,
+                "message failed schema validation and became a dead letter"
+            ),
+            FailureCause::Crashes(_) => tracing::error!(
+                %workflow, message_id = %id, %origin, %reason, suppressed,
+                "message was quarantined and became a dead letter"
+            ),
+        }
+    }
+}

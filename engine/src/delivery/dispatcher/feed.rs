@@ -1,0 +1,162 @@
+//! A sink's end of the dispatcher: its queue, and its own buffer reader while it lags.
+
+use std::sync::Arc;
+
+use tokio::{
+    sync::mpsc::{self, error::TryRecvError},
+    time::Instant,
+};
+
+use super::{CHUNK_LIMIT, ChunkEvaluator, DispatcherMembership, SinkWork};
+use crate::{
+    buffer::{BufferRead, BufferReader, ChunkLimit, WorkflowBuffer},
+    graph::SinkSet,
+    observe::status::WorkflowStatusReporter,
+    primitives::stop::StopReason,
+};
+
+pub(crate) struct SinkFeed {
+    sink: usize,
+    queue: mpsc::Receiver<SinkWork>,
+    membership: Arc<DispatcherMembership>,
+    evaluator: ChunkEvaluator,
+    buffer: WorkflowBuffer,
+    status: WorkflowStatusReporter,
+    // The sink's own reader and next sequence number while it is detached.
+    catch_up_reader: Option<(BufferReader, u64)>,
+    // The sink has read up to here on its own, so queued work up to this point is stale.
+    caught_up_to: u64,
+}
+
+impl SinkFeed {
+    pub(crate) fn new(
+        sink: usize,
+        queue: mpsc::Receiver<SinkWork>,
+        membership: Arc<DispatcherMembership>,
+        evaluator: ChunkEvaluator,
+        buffer: WorkflowBuffer,
+        status: WorkflowStatusReporter,
+    ) -> Self {
+        Self {
+            sink,
+            queue,
+            membership,
+            evaluator,
+            buffer,
+            status,
+            catch_up_reader: None,
+            caught_up_to: 0,
+        }
+    }
+
+    /// Starts detached from the dispatcher, at the sink's own cursor.
+    pub(crate) fn start_detached(&mut self, cursor: u64) {
+        self.status.set_lagging(self.sink, true);
+        self.catch_up_reader = Some((self.buffer.reader(cursor), cursor));
+    }
+
+    /// Rewinds to `cursor`, so that everything from there on is delivered again.
+    pub(crate) fn restart(&mut self, cursor: u64) {
+        self.membership.lag(self.sink);
+        self.start_detached(cursor);
+        self.try_join(cursor);
+    }
+
+    /// Waits for the next unit of work. Returns `None` once the dispatcher has stopped and all work
+    /// is consumed.
+    ///
+    /// Not cancel-safe: a caller that drops the future must stop permanently.
+    pub(crate) async fn next(&mut self) -> Result<Option<SinkWork>, StopReason> {
+        if self.catch_up_reader.is_some() {
+            return self.catch_up().await.map(Some);
+        }
+        if let Some(work) = self.try_next() {
+            return Ok(Some(work));
+        }
+        while let Some(work) = self.queue.recv().await {
+            if work.next > self.caught_up_to {
+                return Ok(Some(work));
+            }
+        }
+        Ok(self.try_next())
+    }
+
+    /// Returns more work if any arrives before `until`. A lagging sink always has work available.
+    pub(crate) async fn next_until(
+        &mut self,
+        until: Option<Instant>,
+    ) -> Result<Option<SinkWork>, StopReason> {
+        if self.catch_up_reader.is_some() {
+            return self.catch_up().await.map(Some);
+        }
+        if let Some(work) = self.try_next() {
+            return Ok(Some(work));
+        }
+        let Some(until) = until else { return Ok(None) };
+        // Receiving is cancel-safe, so a timeout loses nothing.
+        while let Ok(Some(work)) = tokio::time::timeout_at(until, self.queue.recv()).await {
+            if work.next > self.caught_up_to {
+                return Ok(Some(work));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns whether the dispatcher has stopped and all work is consumed.
+    pub(crate) fn is_finished(&self) -> bool {
+        self.catch_up_reader.is_none() && self.queue.is_closed() && self.queue.is_empty()
+    }
+
+    /// Returns available work without waiting: first from the queue, then the work that overflowed
+    /// it.
+    fn try_next(&mut self) -> Option<SinkWork> {
+        match self.queue.try_recv() {
+            Ok(work) if work.next <= self.caught_up_to => self.try_next(),
+            Ok(work) => Some(work),
+            Err(TryRecvError::Empty | TryRecvError::Disconnected) => {
+                let work = self.membership.take_overflow(self.sink)?;
+                self.catch_up_reader = Some((self.buffer.reader(work.next), work.next));
+                self.try_join(work.next);
+                Some(work)
+            }
+        }
+    }
+
+    async fn catch_up(&mut self) -> Result<SinkWork, StopReason> {
+        let mut this_sink = SinkSet::default();
+        this_sink.insert(self.sink);
+        let Some((reader, next)) = &mut self.catch_up_reader else {
+            return Err(StopReason::Cancelled);
+        };
+        // Never read past the dispatcher's claimed offset, or the sink could never rejoin.
+        let behind = self.membership.claimed().saturating_sub(*next) as usize;
+        let limit = ChunkLimit {
+            messages: CHUNK_LIMIT.messages.min(behind.max(1)),
+            ..CHUNK_LIMIT
+        };
+        let work = match reader.read(limit).await? {
+            BufferRead::Entries(mut entries) => {
+                let rest = entries.split_off(self.evaluator.chunk_len(&entries));
+                let chunk = self.evaluator.evaluate(entries, this_sink).await?;
+                if let Some(first) = chunk.rest.first().or(rest.first()) {
+                    *reader = self.buffer.reader(first.seq);
+                }
+                // There is one item per sink of the workflow, including this one.
+                let mut work = chunk.into_work();
+                work.swap_remove(self.sink)
+            }
+            BufferRead::Lost(hole) => SinkWork::lost(hole),
+        };
+        *next = work.next;
+        self.try_join(work.next);
+        Ok(work)
+    }
+
+    fn try_join(&mut self, next: u64) {
+        if self.membership.join(self.sink, next) {
+            self.catch_up_reader = None;
+            self.caught_up_to = next;
+            self.status.set_lagging(self.sink, false);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Fetches what formats need from external systems, such as schemas, before messages are decoded or
+//! encoded.
+
+use std::time::Duration;
+
+use hermod_formats::{Decoder, FormatPrepareFuture};
+use hermod_sdk::{ConnectorError, ErrorPolicy, Message, Text};
+
+use crate::{
+    graph::{CompiledGraph, SinkSet},
+    observe::status::WorkflowStatusReporter,
+    primitives::{backoff::Backoff, panics, stop::StopReason},
+};
+
+/// Waits until a decoder is ready to decode a message.
+pub(super) async fn prepare(
+    decoder: &dyn Decoder,
+    message: &Message,
+    reporting: (&WorkflowStatusReporter, &Text),
+) -> Result<(), StopReason> {
+    // I13: if this panics, decoding the message fails too, which makes it a dead letter.
+    let prepared = panics::catch_async(prepare_with_retry(
+        || decoder.prepare(message),
+        "decoded",
+        reporting,
+    ));
+    prepared.await.unwrap_or(Ok(()))
+}
+
+/// Waits until the encoders of the given sinks are ready.
+pub(super) async fn prepare_encoders(
+    graph: &CompiledGraph,
+    sinks: SinkSet,
+    reporting: (&WorkflowStatusReporter, &Text),
+) -> Result<(), StopReason> {
+    for encoder in graph.encoders(sinks) {
+        prepare_with_retry(|| encoder.prepare(), "encoded", reporting).await?;
+    }
+    Ok(())
+}
+
+/// Retries indefinitely, so that an outage creates no dead letters.
+async fn prepare_with_retry<'a>(
+    prepare: impl Fn() -> Option<FormatPrepareFuture<'a>>,
+    action: &str,
+    reporting: (&WorkflowStatusReporter, &Text),
+) -> Result<(), StopReason> {
+    let context = format!("messages cannot be {action}");
+    let mut outage = DependencyOutage::new(&context, reporting);
+    while let Some(preparing) = prepare() {
+        let Err(error) = preparing.await else { break };
+        // The format reports a permanent error itself when it processes the message.
+        if error.kind().policy() == ErrorPolicy::DeadLetter {
+            break;
+        }
+        outage.wait(&error).await?;
+    }
+    outage.end();
+    Ok(())
+}
+
+/// Backs off while an external dependency is unreachable, and shows the outage in the workflow
+/// status.
+pub(super) struct DependencyOutage<'a> {
+    context: &'a str,
+    status: &'a WorkflowStatusReporter,
+    workflow: &'a Text,
+    backoff: Backoff,
+    is_reported: bool,
+}
+
+impl<'a> DependencyOutage<'a> {
+    /// Creates an outage tracker. The first argument describes what is blocked in the meantime.
+    pub(super) fn new(
+        context: &'a str,
+        (status, workflow): (&'a WorkflowStatusReporter, &'a Text),
+    ) -> Self {
+        Self {
+            context,
+            status,
+            workflow,
+            backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(30)),
+            is_reported: false,
+        }
+    }
+
+    /// Waits before the next attempt.
+    ///
+    /// # Errors
+    /// Returns [`StopReason`] if retrying cannot help.
+    pub(super) async fn wait(&mut self, error: &ConnectorError) -> Result<(), StopReason> {
+        let (context, report) = (self.context, error.report());
+        if error.kind().policy() == ErrorPolicy::Stop {
+            return Err(StopReason::failed(format!("{context}: {report}")));
+        }
+        let reason = format!("{context} yet: {report}");
+        tracing::warn!(workflow = %self.workflow, reason, "dependency unavailable; retrying");
+        self.status.set_reason(Some(reason));
+        self.is_reported = true;
+        let retry_after = error.retry_after().unwrap_or_default();
+        tokio::time::sleep(retry_after.max(self.backoff.next_delay())).await;
+        Ok(())
+    }
+
+    /// Clears the outage from the status.
+    pub(super) fn end(&self) {
+        if self.is_reported {
+            self.status.set_reason(None);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+    use hermod_formats::DecoderOutput;
+    use hermod_sdk::{ConnectorError, ErrorKind, TransformError};
+
+    use super::*;
+
+    /// Fails once for each of `errors`, then succeeds.
+    struct FlakyRegistry {
+        errors: Vec<ErrorKind>,
+        attempts: AtomicUsize,
+    }
+
+    impl Decoder for FlakyRegistry {
+        fn decode(&self, _: &Message, _: &mut DecoderOutput) -> Result<(), TransformError> {
+            Ok(())
+        }
+
+        fn prepare<'a>(&'a self, _: &'a Message) -> Option<FormatPrepareFuture<'a>> {
+            let at = self.attempts.fetch_add(1, SeqCst);
+            Some(Box::pin(async move {
+                match self.errors.get(at) {
+                    Some(kind) => Err(ConnectorError::new(*kind, "no schema")),
+                    None => Ok(()),
+                }
+            }))
+        }
+    }
+
+    #[tokio::test]
+    async fn retries_outages_and_stops_on_fatal_errors() {
+        for (errors, attempts, succeeds) in [
+            (vec![], 1, true),
+            (vec![ErrorKind::Unavailable, ErrorKind::Auth], 3, true),
+            (vec![ErrorKind::Rejected], 1, true),
+            (vec![ErrorKind::Corrupt], 1, false),
+        ] {
+            let status = WorkflowStatusReporter::new(1);
+            let registry = FlakyRegistry {
+                errors,
+                attempts: AtomicUsize::new(0),
+            };
+            let message = Message::new("m", "");
+            let prepared = prepare(&registry, &message, (&status, &"w".into())).await;
+            assert_eq!(prepared.is_ok(), succeeds);
+            assert_eq!(registry.attempts.load(SeqCst), attempts);
+            assert_eq!(status.reason(), None);
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! Versions of a workflow's graph. A backlog is evaluated with the version that was active when it
+//! was accepted.
+
+use std::sync::Arc;
+
+use super::reauthenticating::ReauthenticatingLookups;
+use crate::{
+    graph::CompiledGraph,
+    observe::counters::{EdgeCount, GraphCounters, GraphCounts, StepCount},
+    plan::SinkPlan,
+};
+
+/// A graph version and its counters for this run.
+pub(crate) struct GraphVersion {
+    /// Sequence number of the first message accepted under this version.
+    from: u64,
+    pub(crate) graph: Arc<CompiledGraph>,
+    /// Whether evaluation may have to wait for external lookups.
+    pub(crate) has_lookups: bool,
+    pub(crate) counters: GraphCounters,
+}
+
+/// All graph versions that a run may need.
+#[derive(Clone)]
+pub(crate) struct GraphVersions(Arc<[Arc<GraphVersion>]>);
+
+impl GraphVersions {
+    /// Creates the set from versions in ascending order of their first sequence number.
+    pub(crate) fn new(versions: Vec<(u64, Arc<CompiledGraph>)>) -> Self {
+        let version = |(from, graph): (u64, Arc<CompiledGraph>)| {
+            let tally = GraphCounters::new(&graph);
+            let has_lookups = graph.has_lookups();
+            Arc::new(GraphVersion {
+                from,
+                graph,
+                has_lookups,
+                counters: tally,
+            })
+        };
+        Self(versions.into_iter().map(version).collect())
+    }
+
+    /// Connects lookup steps to their sources.
+    pub(crate) fn connect(&self, lookup_sources: &[SinkPlan]) {
+        let lookup_sources = lookup_sources.iter().map(|plan| SinkPlan {
+            factory: Arc::new(ReauthenticatingLookups(plan.factory.clone())),
+            ..plan.clone()
+        });
+        let lookup_sources: Vec<_> = lookup_sources.collect();
+        for version in &*self.0 {
+            version.graph.connect(&lookup_sources);
+        }
+    }
+
+    /// Returns the version under which a message was accepted.
+    pub(crate) fn for_seq(&self, seq: u64) -> Option<&Arc<GraphVersion>> {
+        let after = self.0.partition_point(|version| version.from <= seq);
+        self.0.get(after.saturating_sub(1))
+    }
+
+    /// Returns whether any version does more than route messages to sinks.
+    pub(super) fn may_take_long(&self) -> bool {
+        let mut versions = self.0.iter();
+        versions.any(|version| version.graph.may_take_long())
+    }
+
+    /// Returns whether any version does work that belongs on a compute thread.
+    pub(super) fn computes(&self) -> bool {
+        self.0.iter().any(|version| version.graph.computes())
+    }
+
+    /// Returns the version under which new messages are accepted.
+    pub(crate) fn current(&self) -> Option<&Arc<GraphVersion>> {
+        self.0.last()
+    }
+
+    /// Returns the counts for the steps and edges of the current version, including messages
+    /// evaluated under older versions.
+    pub(crate) fn counts(&self) -> GraphCounts {
+        let Some(current) = self.current() else {
+            return GraphCounts::default();
+        };
+        let node = |id| StepCount {
+            id,
+            ..StepCount::default()
+        };
+        let nodes = current.graph.steps().iter();
+        let edges = current.graph.edges().iter();
+        let mut counts = GraphCounts {
+            nodes: nodes.map(|info| node(info.id.clone())).collect(),
+            edges: edges
+                .map(|id| EdgeCount {
+                    id: id.clone(),
+                    passed: 0,
+                })
+                .collect(),
+        };
+        for version in &*self.0 {
+            version.counters.add_to(&version.graph, &mut counts);
+        }
+        counts
+    }
+}

@@ -1,0 +1,168 @@
+//! Connection tests for a workflow's source and sinks before they start.
+//!
+//! All connectors are probed concurrently, each until it responds. A sink starts as soon as it
+//! responds. The source is read once it and at least one sink respond, so an unreachable sink does
+//! not block the others.
+
+use std::{collections::BTreeMap, future::Future, sync::Arc, time::Duration};
+
+use hermod_sdk::{ConnectorError, ErrorPolicy, SinkFactory, SourceFactory, Text};
+use tokio::{sync::watch, time::Instant};
+
+use crate::{observe::status::WorkflowStatusReporter, primitives::backoff::Backoff};
+
+/// Timeout of a single probe.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The startup probes of one workflow.
+#[derive(Clone)]
+pub(crate) struct StartupProbes {
+    workflow: Text,
+    status: WorkflowStatusReporter,
+    drain: watch::Receiver<Option<Instant>>,
+    results: Arc<watch::Sender<StartupProbeResults>>,
+}
+
+/// The connectors that have responded so far.
+#[derive(Clone, Debug, Default)]
+struct StartupProbeResults {
+    source: bool,
+    sinks: usize,
+    // Last error of each connector that has not responded yet.
+    failures: BTreeMap<String, String>,
+}
+
+/// The connector being probed.
+#[derive(Clone, Copy)]
+enum StartupProbeTarget<'a> {
+    Source(&'a str),
+    Sink(usize, &'a str),
+}
+
+impl StartupProbes {
+    /// Creates the probes. They give up when `drain` requests a shutdown.
+    pub(crate) fn new(
+        workflow: Text,
+        status: WorkflowStatusReporter,
+        drain: watch::Receiver<Option<Instant>>,
+    ) -> Self {
+        Self {
+            workflow,
+            status,
+            drain,
+            results: Arc::new(watch::Sender::new(StartupProbeResults::default())),
+        }
+    }
+
+    /// Waits until the source and at least one sink respond. Returns `false` if stopped.
+    pub(crate) async fn source(&self, id: &str, source: &dyn SourceFactory) -> bool {
+        let probe = || async {
+            match source.probe().await {
+                // Retrying cannot help. Opening the source at its position either succeeds or
+                // reports the actual error.
+                Err(error) if error.kind().policy() == ErrorPolicy::Stop => Ok(()),
+                result => result,
+            }
+        };
+        self.probe_until_ok(StartupProbeTarget::Source(id), probe)
+            .await
+            && self.until(|results| results.sinks > 0).await
+    }
+
+    /// Waits until a sink responds. Returns `false` if stopped.
+    pub(crate) async fn sink(&self, index: usize, id: &str, sink: &dyn SinkFactory) -> bool {
+        self.probe_until_ok(StartupProbeTarget::Sink(index, id), || sink.probe())
+            .await
+    }
+
+    /// Waits until `sinks` sinks respond, and the source too if `source` is set. Returns `false` if
+    /// stopped.
+    pub(crate) async fn ready(&self, source: bool, sinks: usize) -> bool {
+        self.until(|results| results.sinks >= sinks && (results.source || !source))
+            .await
+    }
+
+    async fn until(&self, is_ready: impl Fn(&StartupProbeResults) -> bool) -> bool {
+        let mut results = self.results.subscribe();
+        tokio::select! {
+            waited = results.wait_for(is_ready) => waited.is_ok(),
+            () = drain_requested(self.drain.clone()) => false,
+        }
+    }
+
+    async fn probe_until_ok<F>(&self, target: StartupProbeTarget<'_>, probe: impl Fn() -> F) -> bool
+    where
+        F: Future<Output = Result<(), ConnectorError>>,
+    {
+        let mut backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(15));
+        loop {
+            // A concurrent stop waits for the result, so that a reachable sink still receives the
+            // buffered messages.
+            let result = with_timeout(probe()).await;
+            let done = result.is_ok();
+            self.record(target, result);
+            if done {
+                return true;
+            }
+            tokio::select! {
+                () = tokio::time::sleep(backoff.next_delay()) => {}
+                () = drain_requested(self.drain.clone()) => return false,
+            }
+        }
+    }
+
+    /// Publishes a probe result in the workflow status.
+    fn record(&self, target: StartupProbeTarget<'_>, result: Result<(), String>) {
+        let name = match target {
+            StartupProbeTarget::Source(id) => format!("source `{id}`"),
+            StartupProbeTarget::Sink(_, id) => format!("sink `{id}`"),
+        };
+        let failure = result.err();
+        if let Some(failure) = &failure {
+            tracing::warn!(workflow = %self.workflow, error = format!("{name}: {failure}"), "connection test failed; retrying");
+        }
+        match target {
+            StartupProbeTarget::Source(_) => self.status.set_source_error(failure.clone()),
+            StartupProbeTarget::Sink(index, _) => {
+                self.status.set_sink_error(index, failure.clone());
+            }
+        }
+        let mut reason = None;
+        self.results.send_modify(|results| {
+            match (failure, target) {
+                (Some(failure), _) => drop(results.failures.insert(name, failure)),
+                (None, StartupProbeTarget::Source(_)) => {
+                    results.source = true;
+                    results.failures.remove(&name);
+                }
+                (None, StartupProbeTarget::Sink(..)) => {
+                    results.sinks += 1;
+                    results.failures.remove(&name);
+                }
+            }
+            let failures: Vec<_> = results
+                .failures
+                .iter()
+                .map(|(name, failure)| format!("{name}: {failure}"))
+                .collect();
+            reason = (!failures.is_empty()).then(|| failures.join("; "));
+        });
+        self.status.set_probing_reason(reason);
+    }
+}
+
+/// Waits until a drain is requested.
+pub(crate) async fn drain_requested(mut drain: watch::Receiver<Option<Instant>>) {
+    // The sender lives as long as the workflow, so the wait cannot fail.
+    let _closed = drain.wait_for(Option::is_some).await.is_err();
+}
+
+async fn with_timeout(
+    probe: impl Future<Output = Result<(), ConnectorError>>,
+) -> Result<(), String> {
+    match tokio::time::timeout(PROBE_TIMEOUT, probe).await {
+        Ok(Ok(())) => Ok(()),
+        Ok(Err(error)) => Err(error.report()),
+        Err(_) => Err(format!("no response within {} s", PROBE_TIMEOUT.as_secs())),
+    }
+}

@@ -1,0 +1,95 @@
+//! The interface of stateful operators, and what they are built from: an ordered key-value
+//! [`store`], a codec for its entries, an event-time watermark and exact decimals.
+//!
+//! Nothing here performs I/O. [`state`](crate::state) runs operators and persists their state.
+
+mod codec;
+mod context;
+mod decimal;
+mod simulator;
+mod store;
+mod watermark;
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hermod_sdk::{Message, Text, TransformError};
+
+use crate::storage::envelope::{self, RowSchemaEncoding};
+
+pub(crate) use codec::{StateDecoder, StateEncoder};
+pub(crate) use context::{OperatorContext, OperatorTiming};
+pub(crate) use decimal::ExactDecimal;
+pub(crate) use simulator::OperatorSimulator;
+pub(crate) use store::{OperatorStateStore, StateDelta};
+pub(crate) use watermark::EventTimeClock;
+
+/// Serializes a message for storage in operator state.
+pub(crate) fn encode_message(message: &Message) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(message.size() + 64);
+    envelope::encode(message, None, RowSchemaEncoding::Inline, &mut bytes);
+    bytes
+}
+
+/// Deserializes a message from operator state.
+pub(crate) fn decode_message(bytes: &Bytes) -> Option<Message> {
+    let envelope = envelope::decode(bytes, &|_| None).ok()?;
+    Some(envelope.message)
+}
+
+/// Processing logic of a stateful operator.
+pub(crate) trait StatefulOperator: Send + Sync {
+    /// Processes a message.
+    ///
+    /// # Errors
+    /// On failure, the message becomes a dead letter and its state changes are rolled back.
+    fn process(
+        &self,
+        message: Message,
+        desk: &mut OperatorContext<'_>,
+    ) -> Result<(), TransformError>;
+
+    /// Advances the watermark to just before an upcoming message, which may close windows.
+    fn observe(&self, message: &Message, cx: &mut OperatorContext<'_>) {
+        let _ = (message, cx);
+    }
+
+    /// Called after all messages derived from one input message have been processed.
+    fn end_input_message(&self, cx: &mut OperatorContext<'_>) {
+        let _ = cx;
+    }
+
+    /// Returns whether the output consists of rows of the input table, so that table events must be
+    /// forwarded downstream.
+    fn emits_table_rows(&self) -> bool {
+        true
+    }
+
+    /// Performs a bounded amount of work that has become due. Returns whether more remains.
+    fn advance_time(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let _ = cx;
+        false
+    }
+
+    /// Emits a bounded amount of pending state at the end of input. Returns whether more remains.
+    fn finish(&self, cx: &mut OperatorContext<'_>) -> bool {
+        let _ = cx;
+        false
+    }
+
+    /// Returns whether any messages are held until a fixed time, regardless of further input.
+    fn has_delayed_messages(&self, cx: &OperatorContext<'_>) -> bool {
+        let _ = cx;
+        false
+    }
+}
+
+/// A stateful step of a compiled graph.
+#[derive(Clone)]
+pub(crate) struct StatefulStep {
+    pub(crate) node: Text,
+    pub(crate) kind: &'static str,
+    pub(crate) logic: Arc<dyn StatefulOperator>,
+    /// Labels of the outgoing edges.
+    pub(crate) output_labels: Vec<Text>,
+}

@@ -1,0 +1,93 @@
+//! Execution context of a stateful operator: its state, the current time, and its outputs.
+
+use hermod_sdk::{Message, StepOutput, Text};
+
+use super::OperatorStateStore;
+
+/// Timing information for one invocation of an operator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OperatorTiming {
+    /// Wall-clock time in milliseconds since the Unix epoch.
+    pub(crate) now: i64,
+    /// When the operator was opened.
+    pub(crate) opened: i64,
+    /// Milliseconds without input, provided that there is no backlog and the source is healthy.
+    pub(crate) idle: Option<i64>,
+}
+
+/// State, time and outputs available to a running operator.
+pub(crate) struct OperatorContext<'a> {
+    pub(crate) store: &'a mut OperatorStateStore,
+    pub(crate) out: &'a mut Vec<Message>,
+    pub(crate) node: &'a Text,
+    /// Prefix of generated message IDs: the workflow and the step.
+    pub(crate) id_prefix: &'a Text,
+    /// Labels of the outgoing edges.
+    pub(crate) output_labels: &'a [Text],
+    /// Maximum number of bytes that processing one message can write.
+    pub(crate) write_bytes_max: usize,
+    pub(crate) timing: OperatorTiming,
+}
+
+impl OperatorContext<'_> {
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&[u8]> {
+        self.store.get(key)
+    }
+
+    /// Returns the first entry whose key starts with `kind`.
+    pub(crate) fn first_of(&self, kind: u8) -> Option<(&[u8], &[u8])> {
+        let first = self.store.first_from(&[kind]);
+        first.filter(|(key, _)| key.first() == Some(&kind))
+    }
+
+    /// Returns the entries whose keys start with `prefix`, in key order.
+    pub(crate) fn with_prefix<'a>(
+        &'a self,
+        prefix: &'a [u8],
+    ) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        self.store.with_prefix(prefix)
+    }
+
+    pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) {
+        self.store.put(key, value);
+    }
+
+    pub(crate) fn remove(&mut self, key: &[u8]) {
+        self.store.remove(key);
+    }
+
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.timing.now
+    }
+
+    pub(crate) fn opened_ms(&self) -> i64 {
+        self.timing.opened
+    }
+
+    pub(crate) fn idle_ms(&self) -> Option<i64> {
+        self.timing.idle
+    }
+
+    /// Returns the maximum size of a message that the operator builds from several inputs.
+    pub(crate) fn size_max(&self) -> usize {
+        self.write_bytes_max / 4 * 3
+    }
+
+    /// Returns the prefix for the IDs of generated messages.
+    pub(crate) fn id_prefix(&self) -> &Text {
+        self.id_prefix
+    }
+
+    /// Returns whether `branch` has an outgoing edge.
+    pub(crate) fn has_output(&self, branch: &str) -> bool {
+        self.output_labels.iter().any(|label| **label == *branch)
+    }
+
+    /// Emits a message on a branch.
+    pub(crate) fn emit(&mut self, branch: &str, mut message: Message) {
+        // Clear the position: it was already accounted for when the operator consumed the input.
+        message.position = None;
+        message.set_outlet(Some(StepOutput::new(self.node.clone(), branch)));
+        self.out.push(message);
+    }
+}

@@ -1,0 +1,567 @@
+//! Operator state: an in-memory ordered map whose changes are logged to a stream of the write-ahead
+//! log.
+//!
+//! Each record holds the changes of one write and often a *range snapshot*: the current entries
+//! between two keys. Successive range snapshots cycle through the key space. Each is about as large
+//! as the changes since the previous one, up to about 1 MiB; any excess carries over to the next
+//! ones. Records before the oldest live range snapshot are trimmed. The stream is therefore about
+//! twice the size of the state, which also bounds the work of recovery. See
+//! `docs/formats/contents.md` for the record format.
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Bound,
+};
+
+use bytes::Bytes;
+
+use crate::storage::{
+    envelope,
+    wire::{WireError, WireFieldReader, put_bytes},
+};
+
+const FORMAT: u8 = 1;
+
+// State stores messages as envelopes. A new envelope format needs a new state format too, so that
+// older versions reject the state instead of losing it.
+const _: () = assert!(
+    envelope::FORMAT == 5,
+    "bump the operator state format along with the envelope format"
+);
+
+const PUT: u8 = 1;
+const REMOVE: u8 = 2;
+const RANGE_SNAPSHOT: u8 = 3;
+
+/// Bytes of changes that trigger a range snapshot.
+const RANGE_SNAPSHOT_THRESHOLD: usize = 64 << 10;
+
+/// Maximum size of a range snapshot, excluding its last entry. Any excess carries over to later
+/// writes.
+const RANGE_SNAPSHOT_BYTES_MAX: usize = 1 << 20;
+
+/// Per-entry memory overhead of the map and the allocator.
+const ENTRY_OVERHEAD_BYTES: usize = 96;
+
+/// Per-change overhead in a record.
+const CHANGE_OVERHEAD_BYTES: usize = 9;
+
+type StateKey = Box<[u8]>;
+
+#[derive(Debug)]
+struct StateSlot {
+    value: Box<[u8]>,
+    /// Whether the key is listed in `changed`.
+    is_changed: bool,
+}
+
+/// The entries of an operator's state, and how much of it has been persisted.
+#[derive(Debug, Default)]
+pub(crate) struct OperatorStateStore {
+    entries: BTreeMap<StateKey, StateSlot>,
+    bytes: usize,
+    changed: Vec<StateKey>,
+    /// Size of the changed keys and values.
+    changed_bytes: usize,
+    /// Bytes of changes not yet offset by a range snapshot.
+    snapshot_debt: usize,
+    /// First key of the next range snapshot.
+    from: StateKey,
+    /// Number of times that range snapshots have restarted from the first key.
+    round: u64,
+    /// Live range snapshots, oldest first.
+    ranges: VecDeque<RangeSnapshot>,
+    /// Undo log of the open transaction, if any.
+    undo: Option<StateUndoLog>,
+}
+
+/// Undo information for a set of changes.
+#[derive(Debug)]
+struct StateUndoLog {
+    /// Previous slot of each changed key, in order of change.
+    before: Vec<(StateKey, Option<StateSlot>)>,
+    changed: usize,
+    changed_bytes: usize,
+    bytes: usize,
+}
+
+/// A range snapshot in the stream.
+#[derive(Debug)]
+struct RangeSnapshot {
+    /// Exclusive end key, or `None` if the range is unbounded.
+    to: Option<StateKey>,
+    round: u64,
+    /// Sequence number of the record that contains it.
+    seq: u64,
+}
+
+/// A record to write, and the bookkeeping to apply once it is written.
+#[derive(Debug)]
+pub(crate) struct StateDelta {
+    pub(crate) record: Vec<u8>,
+    range: Option<(bool, Option<StateKey>)>,
+}
+
+impl OperatorStateStore {
+    /// Returns the approximate memory usage in bytes.
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns the number of entries.
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(crate) fn get(&self, key: &[u8]) -> Option<&[u8]> {
+        self.entries.get(key).map(|slot| &*slot.value)
+    }
+
+    /// Returns the first entry at or after `key`.
+    pub(crate) fn first_from(&self, key: &[u8]) -> Option<(&[u8], &[u8])> {
+        let from = (Bound::Included(key), Bound::Unbounded);
+        let (key, slot) = self.entries.range::<[u8], _>(from).next()?;
+        Some((key, &slot.value))
+    }
+
+    /// Returns the entries whose keys start with `prefix`, in key order.
+    pub(crate) fn with_prefix<'a>(
+        &'a self,
+        prefix: &'a [u8],
+    ) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        let from = (Bound::Included(prefix), Bound::Unbounded);
+        let entries = self.entries.range::<[u8], _>(from);
+        let entries = entries.take_while(move |(key, _)| key.starts_with(prefix));
+        entries.map(|(key, slot)| (&**key, &*slot.value))
+    }
+
+    /// Starts a transaction, which ends with [`commit`](Self::commit) or
+    /// [`rollback`](Self::rollback).
+    pub(crate) fn begin_transaction(&mut self) {
+        self.undo = Some(StateUndoLog {
+            before: Vec::new(),
+            changed: self.changed.len(),
+            changed_bytes: self.changed_bytes,
+            bytes: self.bytes,
+        });
+    }
+
+    pub(crate) fn commit(&mut self) {
+        self.undo = None;
+    }
+
+    pub(crate) fn rollback(&mut self) {
+        let Some(undo) = self.undo.take() else {
+            return;
+        };
+        for (key, slot) in undo.before.into_iter().rev() {
+            match slot {
+                Some(slot) => drop(self.entries.insert(key, slot)),
+                None => drop(self.entries.remove(&key)),
+            }
+        }
+        self.changed.truncate(undo.changed);
+        (self.changed_bytes, self.bytes) = (undo.changed_bytes, undo.bytes);
+    }
+
+    fn record_undo(&mut self, key: &[u8], slot: Option<StateSlot>) {
+        if let Some(undo) = &mut self.undo {
+            undo.before.push((key.into(), slot));
+        }
+    }
+
+    pub(crate) fn put(&mut self, key: &[u8], value: &[u8]) {
+        let slot = StateSlot {
+            value: value.into(),
+            is_changed: true,
+        };
+        self.bytes += value.len();
+        self.changed_bytes += value.len();
+        if let Some(existing) = self.entries.get_mut(key) {
+            let existing_bytes = existing.value.len();
+            self.bytes -= existing_bytes;
+            let existing = std::mem::replace(existing, slot);
+            let was_changed = existing.is_changed;
+            self.record_undo(key, Some(existing));
+            if was_changed {
+                self.changed_bytes -= existing_bytes;
+            } else {
+                self.record_change(key.into());
+            }
+        } else {
+            self.bytes += key.len() + ENTRY_OVERHEAD_BYTES;
+            self.entries.insert(key.into(), slot);
+            self.record_undo(key, None);
+            self.record_change(key.into());
+        }
+    }
+
+    pub(crate) fn remove(&mut self, key: &[u8]) {
+        let Some((key, slot)) = self.entries.remove_entry(key) else {
+            return;
+        };
+        self.bytes -= key.len() + slot.value.len() + ENTRY_OVERHEAD_BYTES;
+        if slot.is_changed {
+            self.changed_bytes -= slot.value.len();
+        } else {
+            self.record_change(key.clone());
+        }
+        self.record_undo(&key, Some(slot));
+    }
+
+    fn record_change(&mut self, key: StateKey) {
+        self.changed_bytes += key.len() + CHANGE_OVERHEAD_BYTES;
+        self.changed.push(key);
+    }
+
+    /// Returns the approximate size of the next delta.
+    pub(crate) fn changed_bytes(&self) -> usize {
+        self.changed_bytes
+    }
+
+    /// Returns the sequence number of the oldest record that is still needed.
+    pub(crate) fn first_needed(&self) -> u64 {
+        self.ranges.front().map_or(0, |range| range.seq)
+    }
+
+    /// Returns whether anything has changed since the last delta.
+    pub(crate) fn is_changed(&self) -> bool {
+        !self.changed.is_empty()
+    }
+
+    /// Encodes the pending changes as a record, which must be written before the next call. The
+    /// argument limits the bytes that a range snapshot can add.
+    pub(crate) fn take_delta(&mut self, budget: usize) -> StateDelta {
+        let mut record = vec![FORMAT];
+        self.changed_bytes = 0;
+        for key in std::mem::take(&mut self.changed) {
+            if let Some(slot) = self.entries.get_mut(&key) {
+                slot.is_changed = false;
+                record.push(PUT);
+                put_bytes(&mut record, &key);
+                put_bytes(&mut record, &slot.value);
+            } else {
+                record.push(REMOVE);
+                put_bytes(&mut record, &key);
+            }
+        }
+        self.snapshot_debt += record.len();
+        let needs_range = self.snapshot_debt >= RANGE_SNAPSHOT_THRESHOLD;
+        let range = needs_range.then(|| self.put_range_snapshot(&mut record, budget));
+        StateDelta {
+            record,
+            range: range.flatten(),
+        }
+    }
+
+    /// Appends a range snapshot if it fits.
+    fn put_range_snapshot(
+        &mut self,
+        record: &mut Vec<u8>,
+        budget: usize,
+    ) -> Option<(bool, Option<StateKey>)> {
+        let mut entries = Vec::new();
+        let (mut count, mut to) = (0_u32, None);
+        let from = (Bound::Included(&*self.from), Bound::Unbounded);
+        for (key, slot) in self.entries.range::<[u8], _>(from) {
+            let has_enough = entries.len() >= self.snapshot_debt.min(RANGE_SNAPSHOT_BYTES_MAX);
+            let entry_bytes = key.len() + slot.value.len() + CHANGE_OVERHEAD_BYTES;
+            if has_enough || entries.len() + entry_bytes > budget {
+                to = Some(key.clone());
+                break;
+            }
+            put_bytes(&mut entries, key);
+            put_bytes(&mut entries, &slot.value);
+            count += 1;
+        }
+        if count == 0 && to.is_some() {
+            return None;
+        }
+        record.push(RANGE_SNAPSHOT);
+        put_bytes(record, &self.from);
+        record.push(u8::from(to.is_some()));
+        put_bytes(record, to.as_deref().unwrap_or_default());
+        record.extend_from_slice(&count.to_le_bytes());
+        record.extend_from_slice(&entries);
+        self.snapshot_debt = self.snapshot_debt.saturating_sub(entries.len());
+        if to.is_none() {
+            // The whole key space has been rewritten.
+            self.snapshot_debt = 0;
+        }
+        Some((self.from.is_empty(), to))
+    }
+
+    /// Records that a delta has been written to the log.
+    pub(crate) fn mark_written(&mut self, step: StateDelta, seq: u64) {
+        if let Some((is_first, to)) = step.range {
+            self.record_range(is_first, to, seq);
+        }
+    }
+
+    fn record_range(&mut self, is_first: bool, to: Option<StateKey>, seq: u64) {
+        self.round += u64::from(is_first);
+        let round = self.round;
+        let is_covered = |old: &RangeSnapshot| {
+            let ends_before = match (&old.to, &to) {
+                (_, None) => true,
+                (Some(old), Some(new)) => old <= new,
+                (None, Some(_)) => false,
+            };
+            old.round < round && ends_before
+        };
+        while self.ranges.front().is_some_and(is_covered) {
+            self.ranges.pop_front();
+        }
+        self.from = to.clone().unwrap_or_default();
+        self.ranges.push_back(RangeSnapshot { to, round, seq });
+    }
+
+    /// Encodes all entries as one record that replaces any earlier state.
+    pub(crate) fn snapshot(&self) -> Vec<u8> {
+        let mut record = vec![FORMAT, RANGE_SNAPSHOT];
+        put_bytes(&mut record, &[]);
+        record.push(0);
+        put_bytes(&mut record, &[]);
+        record.extend_from_slice(&(self.entries.len() as u32).to_le_bytes());
+        for (key, slot) in &self.entries {
+            put_bytes(&mut record, key);
+            put_bytes(&mut record, &slot.value);
+        }
+        record
+    }
+
+    /// Creates an empty store for a stream that starts at sequence number `first`.
+    pub(crate) fn new(first: u64) -> Self {
+        let mut store = Self::default();
+        // The whole stream is needed until every key has been snapshotted once.
+        store.ranges.push_back(RangeSnapshot {
+            to: None,
+            round: 0,
+            seq: first,
+        });
+        store
+    }
+
+    /// Applies a record. Records must be applied in order.
+    ///
+    /// # Errors
+    /// Fails if the record is malformed or has an unsupported format.
+    pub(crate) fn apply(&mut self, record: &Bytes, seq: u64) -> Result<(), WireError> {
+        let mut fields = WireFieldReader::new(record);
+        let format = fields.u8()?;
+        if format == 0 || format > FORMAT {
+            return Err(WireError::Newer {
+                what: "operator state",
+                found: format,
+                supported: FORMAT,
+            });
+        }
+        while !fields.is_empty() {
+            let at = fields.offset();
+            match fields.u8()? {
+                PUT => {
+                    let key = fields.bytes()?;
+                    self.put(&key, &fields.bytes()?);
+                }
+                REMOVE => self.remove(&fields.bytes()?),
+                RANGE_SNAPSHOT => self.apply_range_snapshot(&mut fields, seq)?,
+                other => {
+                    return Err(WireError::Unknown {
+                        what: "change",
+                        value: u64::from(other),
+                        at,
+                    });
+                }
+            }
+        }
+        self.changed_bytes = 0;
+        for key in std::mem::take(&mut self.changed) {
+            if let Some(slot) = self.entries.get_mut(&key) {
+                slot.is_changed = false;
+            }
+        }
+        Ok(())
+    }
+
+    fn apply_range_snapshot(
+        &mut self,
+        fields: &mut WireFieldReader<'_>,
+        seq: u64,
+    ) -> Result<(), WireError> {
+        let from = fields.bytes()?;
+        let has_end = fields.u8()? != 0;
+        let end = fields.bytes()?;
+        let count = fields.u32()?;
+        let mut next: StateKey = from.as_ref().into();
+        // Keys in the range that the snapshot lacks have been removed.
+        for _ in 0..count {
+            let key = fields.bytes()?;
+            self.remove_between(&next, Some(&key));
+            self.put(&key, &fields.bytes()?);
+            next = key.iter().copied().chain([0]).collect();
+        }
+        self.remove_between(&next, has_end.then_some(&end[..]));
+        self.record_range(from.is_empty(), has_end.then(|| end.as_ref().into()), seq);
+        Ok(())
+    }
+
+    fn remove_between(&mut self, from: &[u8], to: Option<&[u8]>) {
+        while let Some((key, _)) = self.first_from(from) {
+            if to.is_some_and(|to| key >= to) {
+                return;
+            }
+            let key: StateKey = key.into();
+            self.remove(&key);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const BUDGET: usize = 8 << 20;
+
+    fn contents(store: &OperatorStateStore) -> Vec<(Vec<u8>, Vec<u8>)> {
+        let entries = store.with_prefix(&[]);
+        entries
+            .map(|(key, value)| (key.to_vec(), value.to_vec()))
+            .collect()
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(24))]
+        #[test]
+        fn whatever_is_left_of_the_stream_gives_back_what_was_remembered(
+            steps in proptest::collection::vec(proptest::collection::vec((0_u16..400, 0_usize..3000), 1..30), 1..60)
+        ) {
+            let mut store = OperatorStateStore::new(0);
+            let mut stream = VecDeque::new();
+            let mut first = 0;
+            for (seq, changes) in steps.iter().enumerate() {
+                for (key, size) in changes {
+                    let key = key.to_be_bytes();
+                    if *size < 300 {
+                        store.remove(&key);
+                    } else {
+                        store.put(&key, &vec![*size as u8; *size]);
+                    }
+                }
+                let step = store.take_delta(BUDGET);
+                stream.push_back(Bytes::from(step.record.clone()));
+                store.mark_written(step, seq as u64);
+                let needed = store.first_needed();
+                while first < needed {
+                    stream.pop_front();
+                    first += 1;
+                }
+                let mut again = OperatorStateStore::new(first);
+                for (record, seq) in stream.iter().zip(first..) {
+                    again.apply(record, seq).unwrap();
+                }
+                prop_assert_eq!(contents(&again), contents(&store));
+                prop_assert_eq!(again.bytes(), store.bytes());
+                prop_assert!(!again.is_changed());
+                prop_assert_eq!(&again.from, &store.from);
+            }
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(200))]
+        #[test]
+        fn changes_are_taken_back_whole(
+            changes in proptest::collection::vec((0_u8..12, 0_usize..90), 0..60), at in 0_usize..60, step_at in 0_usize..60
+        ) {
+            let mut store = OperatorStateStore::new(0);
+            let mut copy = OperatorStateStore::new(0);
+            for (nth, (key, size)) in changes.iter().enumerate() {
+                if nth == at {
+                    store.begin_transaction();
+                }
+                let all = if nth < at { vec![&mut store, &mut copy] } else { vec![&mut store] };
+                for one in all {
+                    if *size < 30 {
+                        one.remove(&[*key]);
+                    } else {
+                        one.put(&[*key], &vec![nth as u8; *size]);
+                    }
+                    if nth == step_at && nth < at {
+                        one.take_delta(BUDGET);
+                    }
+                }
+            }
+            if changes.len() > at {
+                store.rollback();
+            }
+            prop_assert_eq!(contents(&store), contents(&copy));
+            prop_assert_eq!((store.bytes(), store.changed_bytes()), (copy.bytes(), copy.changed_bytes()));
+            prop_assert_eq!(store.take_delta(BUDGET).record, copy.take_delta(BUDGET).record);
+        }
+    }
+
+    #[test]
+    fn range_snapshot_size_is_bounded() {
+        let mut store = OperatorStateStore::new(0);
+        for key in 0..4000_u32 {
+            store.put(&key.to_be_bytes(), &[7; 1000]);
+        }
+        assert!(store.take_delta(BUDGET).record.len() < (4 << 20) + (1 << 20) + (100 << 10));
+        store.put(&[1], &[]);
+        let next = store.take_delta(BUDGET).record.len();
+        assert!(((1 << 20)..(1 << 20) + 2000).contains(&next), "{next}");
+    }
+
+    #[test]
+    fn stream_size_is_proportional_to_state_size() {
+        let mut store = OperatorStateStore::new(0);
+        let (mut stream, mut first) = (VecDeque::new(), 0);
+        for round in 0..4000_u64 {
+            for key in 0..50_u64 {
+                let key = (round * 7919 + key * 104_729) % 20_000;
+                store.put(&key.to_be_bytes(), &[round as u8; 50]);
+            }
+            let step = store.take_delta(BUDGET);
+            stream.push_back(step.record.len());
+            store.mark_written(step, round);
+            let needed = store.first_needed();
+            while first < needed {
+                stream.pop_front();
+                first += 1;
+            }
+        }
+        let written: usize = stream.iter().sum();
+        let state_bytes: usize = contents(&store)
+            .iter()
+            .map(|(key, value)| key.len() + value.len() + 8)
+            .sum();
+        assert!(
+            written < 3 * state_bytes,
+            "{written} bytes for {state_bytes}"
+        );
+    }
+
+    #[test]
+    fn changed_bytes_predicts_delta_size() {
+        let mut store = OperatorStateStore::new(0);
+        for (key, size) in [(1_u8, 20_000), (2, 5), (1, 10_000), (3, 7000)] {
+            store.put(&[key], &vec![0; size]);
+        }
+        store.remove(&[3]);
+        let expected = store.changed_bytes();
+        let written = store.take_delta(BUDGET).record.len();
+        assert!(
+            (written..written + 10).contains(&expected),
+            "{expected} for {written}"
+        );
+        assert_eq!(store.changed_bytes(), 0);
+    }
+
+    #[test]
+    fn rejects_newer_format() {
+        let error = OperatorStateStore::new(0).apply(&Bytes::from_static(&[2]), 0);
+        assert!(matches!(error, Err(WireError::Newer { found: 2, .. })));
+    }
+}

@@ -1,0 +1,306 @@
+//! Entry point for pushed messages. A request succeeds only once I1 holds.
+
+use std::{
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU8, Ordering},
+    },
+    time::Duration,
+};
+
+use hermod_sdk::{Message, PushProtocol, PushSource, StepOutput, Text};
+use hermod_wal::{AppendError, Log};
+use tokio_util::{
+    sync::CancellationToken,
+    task::{TaskTracker, task_tracker::TaskTrackerToken},
+};
+
+use super::stamp::IngestStamper;
+use crate::{
+    buffer::{WorkflowBuffer, progress::DeliveryProgress, shortage::CapacityShortage},
+    dead_letter::coordinator::ReplayCoordinator,
+    observe::status::WorkflowStatusReporter,
+    plan::AcknowledgmentLevel,
+    storage::log::LogError,
+};
+
+/// How long a request waits for buffer capacity before it is rejected.
+const CAPACITY_WAIT: Duration = Duration::from_secs(2);
+
+/// How long a sender should wait before retrying when the buffer is full.
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+
+/// Reason why pushed messages were not acknowledged.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SubmitError {
+    /// The buffer is full; nothing was stored (I8).
+    #[error("the buffer is full; try again later")]
+    Full {
+        /// How long to wait before retrying.
+        retry_after: Duration,
+    },
+    /// The workflow is stopping; nothing was stored.
+    #[error("the workflow is stopping")]
+    Draining,
+    /// The workflow is not accepting messages; nothing was stored.
+    #[error("the workflow is not running: {reason}")]
+    NotRunning {
+        /// Why it is not running.
+        reason: String,
+    },
+    /// A message is too large for the log; nothing was stored.
+    #[error("the message is too large: {reason}")]
+    TooLarge {
+        /// The message size and the limit.
+        reason: String,
+    },
+    /// The messages may or may not have been stored; resend them with the same ID (I7).
+    #[error("the outcome is unknown; resend the messages with the same ID")]
+    Unknown,
+}
+
+/// A cheaply cloneable handle for pushing messages into a workflow.
+#[derive(Clone)]
+pub struct Ingress {
+    shared: Arc<IngressShared>,
+}
+
+pub(crate) struct IngressShared {
+    pub(crate) protocol: PushProtocol,
+    pub(crate) source: Arc<dyn PushSource>,
+    /// ID of the source step, if the workflow has several sources.
+    pub(crate) node: Option<Text>,
+    pub(crate) level: AcknowledgmentLevel,
+    pub(crate) buffer: WorkflowBuffer,
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) stamp: IngestStamper,
+    pub(crate) gate: IngressGate,
+    pub(crate) recovery: Arc<ReplayCoordinator>,
+    pub(crate) backpressure: BackpressureReporter,
+    /// Canceled when the workflow has stopped.
+    pub(crate) ended: CancellationToken,
+}
+
+/// Reports in the workflow status that senders are being rejected, until capacity is available
+/// again (I8).
+pub(crate) struct BackpressureReporter {
+    status: WorkflowStatusReporter,
+    /// ID of the source step, if the workflow has several sources.
+    source_step: Text,
+    /// The current shortage, and the buffer's first sequence number when it started.
+    shortage: Mutex<Option<(CapacityShortage, u64)>>,
+}
+
+impl BackpressureReporter {
+    pub(crate) fn new(status: WorkflowStatusReporter, source_step: Text) -> Self {
+        Self {
+            status,
+            source_step,
+            shortage: Mutex::default(),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<(CapacityShortage, u64)>> {
+        self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn report(&self, shortage: CapacityShortage, buffer: &WorkflowBuffer) {
+        let mut current = self.lock();
+        *current = Some((shortage, buffer.bounds().0));
+        let reason = format!("rejecting senders: {shortage}");
+        self.status.set_input_error(&self.source_step, Some(reason));
+    }
+
+    /// Clears the status if capacity is available again. This needs polling, because rejected
+    /// senders may never retry.
+    fn refresh(&self, buffer: &WorkflowBuffer) {
+        let mut current = self.lock();
+        if current.is_some_and(|(shortage, first)| shortage.is_resolved(buffer, first)) {
+            *current = None;
+            self.status.set_input_error(&self.source_step, None);
+        }
+    }
+}
+
+/// Admits requests and tracks those in flight.
+pub(crate) struct IngressGate {
+    state: AtomicU8,
+    in_flight: TaskTracker,
+}
+
+const WAITING: u8 = 0;
+const OPEN: u8 = 1;
+const CLOSED: u8 = 2;
+
+impl IngressGate {
+    pub(crate) fn new(open: bool) -> Self {
+        let state = AtomicU8::new(if open { OPEN } else { WAITING });
+        Self {
+            state,
+            in_flight: TaskTracker::new(),
+        }
+    }
+
+    pub(crate) fn open(&self) {
+        self.state.store(OPEN, Ordering::SeqCst);
+    }
+
+    fn enter(&self) -> Result<TaskTrackerToken, SubmitError> {
+        // Take the token first, so that either this request sees a concurrent `close` or `close`
+        // waits for it.
+        let token = self.in_flight.token();
+        match self.state.load(Ordering::SeqCst) {
+            OPEN => Ok(token),
+            WAITING => Err(SubmitError::NotRunning {
+                reason: "its sinks are being tested; try again".to_owned(),
+            }),
+            _ => Err(SubmitError::Draining),
+        }
+    }
+
+    fn is_closed(&self) -> bool {
+        self.state.load(Ordering::SeqCst) == CLOSED
+    }
+
+    /// Stops admitting requests and waits until none is about to append.
+    pub(crate) async fn close(&self) {
+        self.state.store(CLOSED, Ordering::SeqCst);
+        self.in_flight.close();
+        self.in_flight.wait().await;
+    }
+}
+
+impl Ingress {
+    pub(crate) fn new(shared: IngressShared) -> Self {
+        Self {
+            shared: Arc::new(shared),
+        }
+    }
+
+    pub(crate) fn gate(&self) -> &IngressGate {
+        &self.shared.gate
+    }
+
+    /// Clears the backpressure status if capacity is available again.
+    pub(crate) fn refresh_backpressure(&self) {
+        self.shared.backpressure.refresh(&self.shared.buffer);
+    }
+
+    /// Reports the shortage and returns the error that rejects the messages.
+    fn reject_as_full(&self, shortage: CapacityShortage) -> SubmitError {
+        self.shared
+            .backpressure
+            .report(shortage, &self.shared.buffer);
+        SubmitError::Full {
+            retry_after: RETRY_AFTER,
+        }
+    }
+
+    fn submit_error(&self, error: &LogError, log: &Log) -> SubmitError {
+        match error {
+            LogError::Full(error) => {
+                self.reject_as_full(CapacityShortage::from_append_error(error, log))
+            }
+            LogError::Failed(error @ AppendError::TooLarge { .. }) => SubmitError::TooLarge {
+                reason: error.to_string(),
+            },
+            LogError::Failed(error) => SubmitError::NotRunning {
+                reason: error.to_string(),
+            },
+        }
+    }
+
+    /// Returns whether both handles refer to the same ingress of the same run.
+    pub fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.shared, &other.shared)
+    }
+
+    /// Returns whether the workflow has stopped accepting messages because it is stopping or has
+    /// stopped.
+    pub fn is_closed(&self) -> bool {
+        self.shared.gate.is_closed() || self.shared.ended.is_cancelled()
+    }
+
+    /// Returns the protocol that the source is served over.
+    pub fn protocol(&self) -> PushProtocol {
+        self.shared.protocol
+    }
+
+    /// Returns the source, which authenticates and parses requests.
+    pub fn source(&self) -> &Arc<dyn PushSource> {
+        &self.shared.source
+    }
+
+    /// Sets each message's timestamp, and generates an ID if the sender provided none. Each message
+    /// is stamped only once.
+    pub fn stamp(&self, messages: &mut [Message]) {
+        self.shared.stamp.apply(messages);
+    }
+
+    /// Ingests messages and returns once they meet the workflow's acknowledgment level (I1).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the messages may or may not have been stored.
+    pub async fn submit(&self, mut messages: Vec<Message>) -> Result<(), SubmitError> {
+        if messages.is_empty() {
+            return Ok(());
+        }
+        let IngressShared {
+            level,
+            buffer,
+            progress,
+            stamp,
+            ended,
+            gate,
+            recovery,
+            node,
+            ..
+        } = &*self.shared;
+        recovery.wait_before_push().await;
+        if ended.is_cancelled() {
+            return Err(SubmitError::NotRunning {
+                reason: "it has stopped".to_owned(),
+            });
+        }
+        let admission = gate.enter()?;
+        if let Some(node) = node {
+            for message in &mut messages {
+                message.set_outlet(Some(StepOutput::new(node.clone(), "")));
+            }
+        }
+        stamp.apply(&mut messages);
+        let next = match buffer {
+            WorkflowBuffer::File(file) => {
+                let enqueued = file.enqueue(&messages, None, false);
+                let enqueued = tokio::time::timeout(CAPACITY_WAIT, enqueued).await;
+                let (ticket, next) = enqueued
+                    .map_err(|_| self.reject_as_full(CapacityShortage::Throughput))?
+                    .map_err(|error| self.submit_error(&error, file.log()))?;
+                drop(admission);
+                // I1: respond only after the group commit is synced.
+                ticket.await.map_err(|error| match error {
+                    AppendError::Full => self.reject_as_full(CapacityShortage::Log),
+                    // I7: the outcome of a failed sync is unknown; the batch may reappear after a
+                    // crash.
+                    _ => SubmitError::Unknown,
+                })?;
+                next
+            }
+            WorkflowBuffer::Ring(ring) => {
+                let next = ring.try_push(messages);
+                let next = next.map_err(|_| self.reject_as_full(CapacityShortage::Ring))?;
+                drop(admission);
+                next
+            }
+        };
+        match level {
+            AcknowledgmentLevel::Durable => Ok(()),
+            AcknowledgmentLevel::Delivered => tokio::select! {
+                biased;
+                // I1: respond only after every sink has confirmed, or the dead letter is on disk.
+                () = progress.passed(next) => Ok(()),
+                () = ended.cancelled() => Err(SubmitError::Unknown),
+            },
+        }
+    }
+}

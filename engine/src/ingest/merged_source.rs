@@ -1,0 +1,446 @@
+//! Reads several sources as one.
+//!
+//! The engine sees one source with parts: each member has its own position within the combined
+//! position, and each message records the step at which it enters. An unreachable member does not
+//! block the others, and is reopened at its last position. Push sources are listed alongside and
+//! have their own ingresses.
+
+use std::{
+    future::Future,
+    pin::Pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    ConnectorError, ErrorKind, ErrorPolicy, Message, Position, PositionError, PreflightFinding,
+    ReadLimit, ReadOutcome, ResumeMode, Source, SourceBatch, SourceCapabilities, SourceCommand,
+    SourceContext, SourceFactory, SourceOpener, SourceReport, StepOutput, Text,
+};
+
+use crate::primitives::backoff::Backoff;
+
+/// Backoff before a member is reopened.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(30);
+
+type MemberOpenFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+
+/// One source of a merged source.
+#[derive(Clone)]
+pub(crate) struct MergedSourceMember {
+    pub(crate) id: Text,
+    /// The step at which the member's messages enter the graph.
+    pub(crate) node: Text,
+    pub(crate) factory: Arc<dyn SourceFactory>,
+}
+
+/// Factory for several sources that are read as one.
+pub(crate) struct MergedSourceFactory {
+    members: Arc<[MergedSourceMember]>,
+    /// Push sources, each with its step ID.
+    pushed: Vec<(Text, SourceOpener)>,
+}
+
+impl MergedSourceFactory {
+    pub(crate) fn new(members: Vec<MergedSourceMember>, pushed: Vec<(Text, SourceOpener)>) -> Self {
+        Self {
+            members: members.into(),
+            pushed,
+        }
+    }
+
+    /// Returns a member's position. The first member's may date from when it was the only source.
+    fn position_of(&self, at: usize, position: &Position) -> Option<Position> {
+        let own = position.below(&self.members[at].id);
+        own.or_else(|| position.unnamed().filter(|_| at == 0))
+    }
+
+    /// Compares positions member by member.
+    fn compare(
+        &self,
+        position: &Position,
+        other: &Position,
+        compare: impl Fn(&dyn SourceFactory, &Position, &Position) -> Result<bool, PositionError>,
+    ) -> Result<bool, PositionError> {
+        for (at, member) in self.members.iter().enumerate() {
+            let Some(other) = self.position_of(at, other) else {
+                continue;
+            };
+            let Some(own) = self.position_of(at, position) else {
+                return Ok(false);
+            };
+            if !compare(&*member.factory, &own, &other)? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl SourceFactory for MergedSourceFactory {
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> MemberOpenFuture<'_, Box<dyn Source>> {
+        Box::pin(async move {
+            let members = self.members.iter().enumerate().map(|(at, member)| {
+                let position = position.as_ref().and_then(|all| self.position_of(at, all));
+                let context = SourceContext {
+                    source: member.id.clone(),
+                    ..cx.clone()
+                };
+                MergedMemberReader::new(member.clone(), position, context)
+            });
+            let group: Box<dyn Source> = Box::new(MergedSource {
+                members: members.collect(),
+                first: 0,
+                in_transaction: None,
+                is_finite: self.pushed.is_empty(),
+            });
+            Ok(group)
+        })
+    }
+
+    fn probe(&self) -> MemberOpenFuture<'_, ()> {
+        Box::pin(async {
+            // An unreachable member is opened later, but a configuration error is reported
+            // immediately.
+            let mut last = None;
+            for member in &*self.members {
+                match member.factory.probe().await {
+                    Ok(()) => last = Some(Ok(())),
+                    Err(error) if error.kind().policy() == ErrorPolicy::Pause => {
+                        last = last.or(Some(Err(error)));
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            last.unwrap_or(Ok(()))
+        })
+    }
+
+    fn covers(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
+        self.compare(position, other, |factory, left, other| {
+            factory.covers(left, other)
+        })
+    }
+
+    fn holds(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
+        self.compare(position, other, |factory, left, other| {
+            factory.holds(left, other)
+        })
+    }
+
+    fn terms(&self) -> SourceCapabilities {
+        let all: Vec<_> = self
+            .members
+            .iter()
+            .map(|member| member.factory.terms())
+            .collect();
+        let other = all
+            .iter()
+            .map(|terms| terms.resumes)
+            .find(|resumes| *resumes != ResumeMode::Anywhere);
+        let terms = SourceCapabilities::unknown().resumes(other.unwrap_or(ResumeMode::Anywhere));
+        if all.iter().any(|terms| terms.transactions) {
+            terms.with_transactions()
+        } else {
+            terms
+        }
+    }
+
+    fn check(&self) -> MemberOpenFuture<'_, Vec<PreflightFinding>> {
+        Box::pin(async {
+            let mut found = Vec::new();
+            for member in &*self.members {
+                found.extend(member.factory.check().await?);
+            }
+            Ok(found)
+        })
+    }
+
+    fn pushed(&self) -> Vec<(Text, SourceOpener)> {
+        self.pushed.clone()
+    }
+
+    fn members(&self) -> Vec<(Text, Arc<dyn SourceFactory>)> {
+        let members = self.members.iter();
+        members
+            .map(|member| (member.id.clone(), member.factory.clone()))
+            .collect()
+    }
+}
+
+/// Connection state of a member.
+enum MemberReaderState {
+    Open(Box<dyn Source>),
+    /// The member is being opened, after a delay if it has failed.
+    Opening(MemberOpenFuture<'static, Box<dyn Source>>),
+    Ended,
+}
+
+/// Reads one member.
+struct MergedMemberReader {
+    member: MergedSourceMember,
+    context: SourceContext,
+    /// Position to resume from.
+    position: Option<Position>,
+    state: MemberReaderState,
+    backoff: Backoff,
+    last_error: Option<String>,
+    /// The `mark_each` setting to apply once the member is open.
+    marks_each: Option<bool>,
+}
+
+impl MergedMemberReader {
+    fn new(member: MergedSourceMember, position: Option<Position>, context: SourceContext) -> Self {
+        let mut reader = Self {
+            member,
+            context,
+            position,
+            state: MemberReaderState::Ended,
+            backoff: Backoff::new(BACKOFF_MIN, BACKOFF_MAX),
+            last_error: None,
+            marks_each: None,
+        };
+        reader.state = MemberReaderState::Opening(reader.open(Duration::ZERO));
+        reader
+    }
+
+    fn open(&self, after: Duration) -> MemberOpenFuture<'static, Box<dyn Source>> {
+        let (factory, context) = (self.member.factory.clone(), self.context.clone());
+        let position = self.position.clone();
+        Box::pin(async move {
+            tokio::time::sleep(after).await;
+            factory.open(position, context).await
+        })
+    }
+
+    /// Schedules a reopen if the error is transient, and returns the error otherwise.
+    fn fail(&mut self, error: ConnectorError) -> Result<(), ConnectorError> {
+        if error.kind().policy() != ErrorPolicy::Pause {
+            return Err(error);
+        }
+        let source = &self.member.id;
+        let report = error.report();
+        tracing::warn!(
+            workflow = %self.context.workflow, %source, error = report,
+            "source error; retrying while the other sources continue"
+        );
+        self.last_error = Some(format!("source `{source}`: {report}"));
+        let wait = error.retry_after().unwrap_or_default();
+        let wait = wait.max(self.backoff.next_delay());
+        self.state = MemberReaderState::Opening(self.open(wait));
+        Ok(())
+    }
+
+    /// Reads a batch, or continues opening the member.
+    async fn next(&mut self, limit: ReadLimit) -> Result<Option<ReadOutcome>, ConnectorError> {
+        let read = match &mut self.state {
+            MemberReaderState::Open(source) => source.read(limit).await,
+            MemberReaderState::Opening(opening) => match opening.await {
+                Ok(mut source) => {
+                    if let Some(each) = self.marks_each {
+                        source.mark_each(each);
+                    }
+                    self.state = MemberReaderState::Open(source);
+                    return Ok(None);
+                }
+                Err(error) => Err(error),
+            },
+            MemberReaderState::Ended => std::future::pending().await,
+        };
+        match read {
+            Ok(ReadOutcome::End) => {
+                if let MemberReaderState::Open(mut source) =
+                    std::mem::replace(&mut self.state, MemberReaderState::Ended)
+                {
+                    drop(source.close().await);
+                }
+                Ok(None)
+            }
+            Ok(ReadOutcome::Batch(batch)) => {
+                self.backoff.reset();
+                self.last_error = None;
+                Ok(Some(ReadOutcome::Batch(self.tag_batch(batch))))
+            }
+            Err(error) => self.fail(error).map(|()| None),
+        }
+    }
+
+    /// Tags a batch and its positions with this member.
+    fn tag_batch(&mut self, batch: SourceBatch) -> SourceBatch {
+        let SourceBatch {
+            mut messages,
+            position,
+        } = batch;
+        let after = crate::storage::source_position::after_read(&messages, position.clone());
+        crate::storage::source_position::merge(&mut self.position, &after);
+        // The last message may lack a position only in the middle of a transaction.
+        if let Some(last) = messages
+            .last_mut()
+            .filter(|_| !self.member.factory.terms().transactions)
+        {
+            last.position.get_or_insert_with(|| position.clone());
+        }
+        let id = &self.member.id;
+        for message in &mut messages {
+            message.position = message.position.as_ref().map(|position| position.under(id));
+            message.set_outlet(Some(StepOutput::new(self.member.node.clone(), "")));
+        }
+        SourceBatch {
+            messages,
+            position: position.under(id),
+        }
+    }
+}
+
+struct MergedSource {
+    members: Vec<MergedMemberReader>,
+    /// Member to poll first, rotated for fairness.
+    first: usize,
+    /// Member that is in the middle of a transaction. No other member is read until it ends.
+    in_transaction: Option<usize>,
+    /// Whether the input is complete once all members have ended.
+    is_finite: bool,
+}
+
+type MemberReadFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Resolves with the first of several futures to complete.
+struct FirstReady<'a, T>(Vec<(usize, MemberReadFuture<'a, T>)>);
+
+impl<T> Future for FirstReady<'_, T> {
+    type Output = (usize, T);
+
+    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
+        for (at, future) in &mut self.0 {
+            if let Poll::Ready(done) = future.as_mut().poll(cx) {
+                return Poll::Ready((*at, done));
+            }
+        }
+        Poll::Pending
+    }
+}
+
+impl MergedSource {
+    fn all_ended(&self) -> bool {
+        let mut states = self.members.iter().map(|member| &member.state);
+        states.all(|state| matches!(state, MemberReaderState::Ended))
+    }
+}
+
+#[async_trait]
+impl Source for MergedSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        while !self.all_ended() {
+            let (count, first, in_transaction) =
+                (self.members.len(), self.first, self.in_transaction);
+            let members = self.members.iter_mut().enumerate();
+            let members = members.filter(|(at, _)| {
+                in_transaction.is_none_or(|in_transaction| in_transaction == *at)
+            });
+            let mut reads: Vec<_> = members
+                .map(|(at, member)| {
+                    let next: MemberReadFuture<'_, _> = Box::pin(member.next(limit));
+                    (at, next)
+                })
+                .collect();
+            reads.sort_by_key(|(at, _)| (at + count - first) % count);
+            let (at, read) = FirstReady(reads).await;
+            let Some(read) = read? else {
+                if !matches!(self.members[at].state, MemberReaderState::Open(_)) {
+                    // Its open transaction will be redelivered from the start.
+                    self.in_transaction = None;
+                }
+                continue;
+            };
+            self.first = (at + 1) % count;
+            if let ReadOutcome::Batch(batch) = &read {
+                let is_incomplete = |last: &Message| last.position.is_none();
+                let transactions = self.members[at].member.factory.terms().transactions;
+                let is_incomplete =
+                    transactions && batch.messages.last().is_some_and(is_incomplete);
+                self.in_transaction = is_incomplete.then_some(at);
+            }
+            return Ok(read);
+        }
+        if !self.is_finite {
+            return std::future::pending().await;
+        }
+        Ok(ReadOutcome::End)
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        for member in &mut self.members {
+            member.marks_each = Some(each);
+            if let MemberReaderState::Open(source) = &mut member.state {
+                source.mark_each(each);
+            }
+        }
+    }
+
+    async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
+        for (at, member) in self.members.iter_mut().enumerate() {
+            let own = position.below(&member.member.id);
+            if let (Some(own), MemberReaderState::Open(source)) = (own, &mut member.state)
+                && let Err(error) = source.acknowledge(&own).await
+            {
+                member.fail(error)?;
+                // Its open transaction will be redelivered from the start.
+                self.in_transaction = self
+                    .in_transaction
+                    .filter(|in_transaction| *in_transaction != at);
+            }
+        }
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        let mut closed = Ok(());
+        for member in &mut self.members {
+            if let MemberReaderState::Open(source) = &mut member.state {
+                closed = closed.and(source.close().await);
+            }
+        }
+        closed
+    }
+
+    fn report(&self) -> SourceReport {
+        let mut all = SourceReport::default();
+        for member in &self.members {
+            let MemberReaderState::Open(source) = &member.state else {
+                all.warning = all.warning.or_else(|| member.last_error.clone());
+                continue;
+            };
+            let report = source.report();
+            all.warning = all.warning.or(report.warning);
+            all.gauges
+                .extend(report.gauges.into_iter().map(|mut gauge| {
+                    gauge.name = format!("{}_{}", member.member.id, gauge.name).into();
+                    gauge
+                }));
+        }
+        all
+    }
+
+    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        let mut last_error = ConnectorError::new(ErrorKind::Unavailable, "no source is open");
+        for member in &mut self.members {
+            if let MemberReaderState::Open(source) = &mut member.state {
+                match source.command(command.clone()).await {
+                    Ok(()) => return Ok(()),
+                    Err(error) => last_error = error,
+                }
+            }
+        }
+        Err(last_error)
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,92 @@
+//! Handles messages that are too large for the log: each becomes a dead letter without its payload,
+//! and the source continues past it.
+
+use std::sync::Arc;
+
+use hermod_sdk::{Message, Text};
+
+use crate::{
+    dead_letter::{DeadLetterEntry, DeadLetterOrigin, DeadLetterQueue, store_dead_letters},
+    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    primitives::{clock, stop::StopReason},
+};
+
+/// Maximum size of a key to include in a dead letter.
+const KEY_BYTES_MAX: usize = 256;
+
+/// Dead-letters the oversized messages of a source.
+pub(crate) struct OversizedMessageHandler {
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    /// The workflow's sinks, none of which receives the message.
+    pub(crate) sinks: Arc<[Text]>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) metrics: EngineMetrics,
+    pub(crate) workflow: Text,
+    pub(crate) source: Text,
+    /// Warning about the most recent oversized message, shown in the source's status.
+    pub(crate) latest_warning: Option<String>,
+}
+
+impl OversizedMessageHandler {
+    /// Writes a dead letter for the message and waits until it is on disk. Only then can the source
+    /// position advance past it (I3).
+    pub(crate) async fn dead_letter(
+        &mut self,
+        message: &Message,
+        (bytes, max): (usize, usize),
+    ) -> Result<(), StopReason> {
+        let description = describe(message);
+        let reason =
+            format!("{description} is {bytes} bytes, which exceeds the log's limit of {max}");
+        let Some(dead_letters) = &self.dead_letters else {
+            return Err(StopReason::failed(format!(
+                "{reason}; to continue without it, set `on_oversized: dead_letter` next to the \
+                 source's `config`"
+            )));
+        };
+        tracing::error!(
+            workflow = %self.workflow, source = %self.source, message_id = %message.id, reason,
+            "a message is too large to deliver and will be missing from the targets"
+        );
+        let mut stub =
+            Message::new(message.id.clone(), Vec::new()).with_operation(message.operation);
+        stub.database.clone_from(&message.database);
+        stub.schema.clone_from(&message.schema);
+        stub.table.clone_from(&message.table);
+        stub.key = message.key.clone().filter(|key| key.len() <= KEY_BYTES_MAX);
+        stub.event_time_ms = message.event_time_ms;
+        let entry = DeadLetterEntry {
+            message: stub,
+            origin: DeadLetterOrigin::Log(format!("source {}", self.source).into()),
+            sinks: self.sinks.to_vec(),
+            kind: Text::from_static("oversized"),
+            reason: reason.clone(),
+            attempts: 1,
+            time_ms: clock::now_ms(),
+            replay_of: None,
+        };
+        for sink in &*self.sinks {
+            let labels = [&*self.workflow, &**sink];
+            self.metrics.dead_letters.with_label_values(&labels).inc();
+        }
+        let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
+        store_dead_letters(dead_letters, &[entry], status, metrics, workflow).await?;
+        self.latest_warning = Some(format!("the targets are incomplete: {reason}"));
+        Ok(())
+    }
+}
+
+/// Describes a message by its table or ID, and its key.
+fn describe(message: &Message) -> String {
+    let key = message
+        .key
+        .as_ref()
+        .filter(|key| key.len() <= KEY_BYTES_MAX);
+    let key = key.map(|key| format!(" with key `{}`", String::from_utf8_lossy(key)));
+    let key = key.unwrap_or_default();
+    match (&*message.schema, &*message.table) {
+        (_, "") => format!("message `{}`{key}", message.id),
+        ("", table) => format!("a row of `{table}`{key}"),
+        (schema, table) => format!("a row of `{schema}.{table}`{key}"),
+    }
+}

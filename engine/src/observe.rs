@@ -1,0 +1,9 @@
+//! What a running workflow reports: status, metrics, step and edge counters, spans and live taps.
+
+pub(crate) mod counters;
+pub(crate) mod flow;
+pub(crate) mod metrics;
+pub(crate) mod preview;
+pub(crate) mod spans;
+pub(crate) mod status;
+pub(crate) mod tap;

@@ -1,0 +1,234 @@
+//! Counts the messages that reach each step and traverse each edge during a run.
+//!
+//! The dispatcher and lagging sinks evaluate the same messages, each along the paths to its own
+//! sinks. At each step, only the first evaluator to get there counts a message, so it is counted
+//! once.
+
+use std::{
+    collections::HashMap,
+    ops::Range,
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+};
+
+use hermod_sdk::{Message, Text};
+
+use crate::{
+    graph::{CompiledGraph, GraphObserver, SinkSet},
+    primitives::clock,
+};
+
+/// Maximum length of a stored error reason, in bytes.
+const REASON_BYTES_MAX: usize = 1_000;
+
+/// Counts for all steps and edges since the start of the run.
+#[derive(Clone, Debug, Default)]
+pub struct GraphCounts {
+    /// Counts by step, in document order.
+    pub nodes: Vec<StepCount>,
+    /// Counts by edge, in document order.
+    pub edges: Vec<EdgeCount>,
+}
+
+/// Counts for a step since the start of the run.
+#[derive(Clone, Debug, Default)]
+pub struct StepCount {
+    /// ID of the step.
+    pub id: Text,
+    /// Number of messages received.
+    pub processed: u64,
+    /// Number of messages that failed. For a sink, those that became dead letters.
+    pub errors: u64,
+    /// The most recent error.
+    pub last_error: Option<LastError>,
+}
+
+/// The most recent failure to process a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LastError {
+    /// The reason, which never includes a payload.
+    pub reason: String,
+    /// Time of the failure, in milliseconds since the Unix epoch.
+    pub time_ms: i64,
+}
+
+impl LastError {
+    /// Creates an error with the current time.
+    pub(crate) fn now(reason: &str) -> Self {
+        let end = reason.floor_char_boundary(REASON_BYTES_MAX);
+        Self {
+            reason: reason[..end].to_owned(),
+            time_ms: clock::now_ms(),
+        }
+    }
+}
+
+/// Count for an edge since the start of the run.
+#[derive(Clone, Debug, Default)]
+pub struct EdgeCount {
+    /// ID of the edge.
+    pub id: Text,
+    /// Number of messages that traversed the edge.
+    pub passed: u64,
+}
+
+/// Shared counters of one graph.
+pub(crate) struct GraphCounters {
+    nodes: Vec<StepCounters>,
+    edges: Vec<AtomicU64>,
+}
+
+#[derive(Default)]
+struct StepCounters {
+    processed: AtomicU64,
+    errors: AtomicU64,
+    last_error: Mutex<Option<LastError>>,
+    /// Messages below this sequence number have been, or are being, counted at this step.
+    claimed: AtomicU64,
+}
+
+impl GraphCounters {
+    pub(crate) fn new(graph: &CompiledGraph) -> Self {
+        Self {
+            nodes: graph
+                .steps()
+                .iter()
+                .map(|_| StepCounters::default())
+                .collect(),
+            edges: graph.edges().iter().map(|_| AtomicU64::new(0)).collect(),
+        }
+    }
+
+    /// Adds these counts to those of another graph version, matching steps and edges by ID.
+    pub(crate) fn add_to(&self, graph: &CompiledGraph, counts: &mut GraphCounts) {
+        let mut nodes: HashMap<Text, &mut StepCount> = HashMap::new();
+        nodes.extend(counts.nodes.iter_mut().map(|one| (one.id.clone(), one)));
+        for (node, info) in self.nodes.iter().zip(graph.steps()) {
+            let Some(count) = nodes.get_mut(&info.id) else {
+                continue;
+            };
+            count.processed += node.processed.load(Relaxed);
+            count.errors += node.errors.load(Relaxed);
+            let last = lock(&node.last_error).clone();
+            let time = |last: &Option<LastError>| last.as_ref().map(|last| last.time_ms);
+            if time(&last) > time(&count.last_error) {
+                count.last_error = last;
+            }
+        }
+        let mut edges: HashMap<Text, &mut EdgeCount> = HashMap::new();
+        edges.extend(counts.edges.iter_mut().map(|one| (one.id.clone(), one)));
+        for (passed, id) in self.edges.iter().zip(graph.edges()) {
+            if let Some(count) = edges.get_mut(id) {
+                count.passed += passed.load(Relaxed);
+            }
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Counts one evaluator's messages locally, and publishes the sums after each chunk.
+#[derive(Default)]
+pub(crate) struct EvaluatorCounters {
+    /// Sequence number of the message being evaluated.
+    pub(crate) seq: u64,
+    /// For each step, the first sequence number that this evaluator counts.
+    count_from: Vec<u64>,
+    processed: Vec<u64>,
+    errors: Vec<u64>,
+    passed: Vec<u64>,
+    last_errors: Vec<(usize, LastError)>,
+}
+
+impl EvaluatorCounters {
+    /// Claims the messages below `end` at the steps that lead to any of the given sinks.
+    pub(crate) fn begin(
+        &mut self,
+        (graph, counters): (&CompiledGraph, &GraphCounters),
+        sinks: SinkSet,
+        end: u64,
+    ) {
+        let nodes = counters.nodes.len();
+        self.count_from.clear();
+        self.processed.resize(nodes, 0);
+        self.errors.resize(nodes, 0);
+        self.passed.resize(counters.edges.len(), 0);
+        for (at, node) in counters.nodes.iter().enumerate() {
+            let is_reached = graph.is_source(at) || graph.downstream_sinks(at).intersects(sinks);
+            self.count_from.push(if is_reached {
+                node.claimed.fetch_max(end, Relaxed)
+            } else {
+                end
+            });
+        }
+    }
+
+    /// Releases the claim on trailing messages that were not evaluated after all.
+    pub(crate) fn release(&self, counters: &GraphCounters, rest: Range<u64>) {
+        for (node, count_from) in counters.nodes.iter().zip(&self.count_from) {
+            if *count_from < rest.end {
+                let claimed = rest.start.max(*count_from);
+                // If another evaluator has claimed more since, they stay uncounted.
+                let released = (node.claimed).compare_exchange(rest.end, claimed, Relaxed, Relaxed);
+                released.ok();
+            }
+        }
+    }
+
+    /// Returns whether the current message reaches this step for the first time.
+    pub(crate) fn is_first(&self, node: usize) -> bool {
+        self.seq >= self.count_from[node]
+    }
+
+    /// Publishes the counts, and calls the callback with each step's processed and failed counts.
+    pub(crate) fn end(
+        &mut self,
+        counters: &GraphCounters,
+        mut on_step: impl FnMut(usize, u64, u64),
+    ) {
+        for (at, node) in counters.nodes.iter().enumerate() {
+            let processed = std::mem::take(&mut self.processed[at]);
+            let errors = std::mem::take(&mut self.errors[at]);
+            if processed > 0 {
+                node.processed.fetch_add(processed, Relaxed);
+                node.errors.fetch_add(errors, Relaxed);
+                on_step(at, processed, errors);
+            }
+        }
+        for (passed, edge) in self.passed.iter_mut().zip(&counters.edges) {
+            match std::mem::take(passed) {
+                0 => {}
+                passed => {
+                    edge.fetch_add(passed, Relaxed);
+                }
+            }
+        }
+        for (at, last) in self.last_errors.drain(..) {
+            *lock(&counters.nodes[at].last_error) = Some(last);
+        }
+    }
+}
+
+impl GraphObserver for EvaluatorCounters {
+    fn on_input(&mut self, node: usize, _: &Message) {
+        self.processed[node] += u64::from(self.is_first(node));
+    }
+
+    fn on_error(&mut self, node: usize, reason: &str) {
+        if !self.is_first(node) {
+            return;
+        }
+        self.errors[node] += 1;
+        // Only the latest error of each step is kept.
+        self.last_errors.retain(|(at, _)| *at != node);
+        self.last_errors.push((node, LastError::now(reason)));
+    }
+
+    fn on_edge(&mut self, edge: usize, to: usize, _: &Message) {
+        self.passed[edge] += u64::from(self.is_first(to));
+    }
+}

@@ -1,0 +1,41 @@
+//! The reported state of a sink's flow control and circuit breaker.
+
+use serde::Serialize;
+
+/// The state of a sink's circuit breaker.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum BreakerState {
+    /// The sink is written to normally.
+    #[default]
+    Closed,
+    /// The sink is unreachable. Nothing is written, and its messages wait in the buffer.
+    Open,
+    /// The pause has elapsed. The next write is a small batch that tests whether the sink has
+    /// recovered.
+    HalfOpen,
+}
+
+impl BreakerState {
+    /// Returns the name used in the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Closed => "closed",
+            Self::Open => "open",
+            Self::HalfOpen => "half_open",
+        }
+    }
+}
+
+/// A snapshot of a sink's flow control state.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SinkFlow {
+    /// State of the circuit breaker.
+    pub breaker: BreakerState,
+    /// Current maximum number of messages per batch, up to the limit in the workflow definition.
+    pub batch_messages: usize,
+    /// Whether a user has paused the sink.
+    pub is_paused: bool,
+}

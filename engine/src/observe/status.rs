@@ -1,0 +1,368 @@
+//! Status reporting for a workflow.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::Text;
+use serde::Serialize;
+
+use super::counters::LastError;
+use crate::primitives::clock;
+
+/// Lifecycle state of a workflow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WorkflowRunState {
+    /// The source or all sinks are unreachable. Errors are reported and the probes are retried.
+    Probing,
+    /// Messages are flowing, at least to the reachable sinks.
+    Running,
+    /// Ingest has stopped and buffered messages are being delivered.
+    Draining,
+    /// Stopped on request.
+    Stopped,
+    /// The source has ended and all messages are delivered.
+    Completed,
+    /// Stopped by an error that needs attention.
+    Failed,
+}
+
+impl WorkflowRunState {
+    /// Returns the name used in logs and the API.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Probing => "probing",
+            Self::Running => "running",
+            Self::Draining => "draining",
+            Self::Stopped => "stopped",
+            Self::Completed => "completed",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+/// A snapshot of a workflow's status.
+#[derive(Clone, Debug, Serialize)]
+pub struct WorkflowRunStatus {
+    /// ID of the workflow.
+    pub id: Text,
+    /// Name of the workflow.
+    pub name: Text,
+    /// Lifecycle state.
+    pub state: WorkflowRunState,
+    /// Why the workflow is not running normally, such as a failed probe, blocked ingest, or a fatal
+    /// error.
+    pub reason: Option<String>,
+    /// Epoch of the current run (I5).
+    pub epoch: u64,
+    /// Number of buffered messages that at least one sink has not received.
+    pub buffered: u64,
+    /// Sequence number of the next message.
+    pub next: u64,
+    /// Status of the source.
+    pub source: SourceStatus,
+    /// Status of each sink.
+    pub sinks: Vec<SinkStatus>,
+    /// Number of open dead letters. Absent if the engine has no log.
+    pub dead_letters: Option<u64>,
+}
+
+/// A snapshot of a source's status.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct SourceStatus {
+    /// ID of the source.
+    pub id: Text,
+    /// Connector type of the source.
+    pub kind: &'static str,
+    /// Ingest time of the newest message, in milliseconds since the Unix epoch. Absent until this
+    /// run has ingested one.
+    pub newest_ms: Option<i64>,
+    /// The ongoing error that keeps the source from producing messages.
+    pub trouble: Option<OngoingError>,
+}
+
+/// An ongoing error of a source or sink, from the first failure until the next success.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct OngoingError {
+    /// Error message of the latest failure.
+    pub reason: String,
+    /// Time of the first failure, in milliseconds since the Unix epoch.
+    pub since_ms: i64,
+    /// Time of the latest failure, in milliseconds since the Unix epoch.
+    pub latest_ms: i64,
+    /// Number of consecutive failures.
+    pub failures: u64,
+}
+
+/// A snapshot of a sink's status.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct SinkStatus {
+    /// ID of the sink.
+    pub id: Text,
+    /// Connector type of the sink.
+    pub kind: &'static str,
+    /// Sequence number of the next message that the sink must confirm.
+    pub next: u64,
+    /// Number of messages waiting for the sink.
+    pub backlog: u64,
+    /// Ingest time of the oldest in-flight message, in milliseconds since the Unix epoch.
+    pub oldest_ms: Option<i64>,
+    /// The ongoing error that keeps the sink from accepting messages.
+    pub trouble: Option<OngoingError>,
+    /// Whether the sink has detached from the dispatcher and is catching up from the log.
+    pub lagging: bool,
+}
+
+#[derive(Debug)]
+struct ReportedStatus {
+    state: WorkflowRunState,
+    reason: Option<String>,
+    /// Errors by input: the empty string for the source reader, and the step ID for each ingress.
+    input_errors: BTreeMap<Text, OngoingError>,
+    sinks: Vec<ReportedSinkStatus>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct ReportedSinkStatus {
+    /// Status of each lane. Most sinks have one.
+    lanes: Vec<ReportedLaneStatus>,
+    lagging: bool,
+    /// Messages delivered since the start of the run.
+    delivered: u64,
+    errors: u64,
+    last_error: Option<LastError>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct ReportedLaneStatus {
+    error: Option<OngoingError>,
+    oldest_ms: Option<i64>,
+}
+
+impl ReportedSinkStatus {
+    fn lane(&mut self, lane: usize) -> &mut ReportedLaneStatus {
+        if self.lanes.len() <= lane {
+            self.lanes
+                .resize_with(lane + 1, ReportedLaneStatus::default);
+        }
+        &mut self.lanes[lane]
+    }
+
+    /// Returns the combined error of all lanes.
+    fn error(&self) -> Option<OngoingError> {
+        merge_errors(self.lanes.iter().filter_map(|lane| lane.error.as_ref()))
+    }
+}
+
+/// Combines several errors, keeping the earliest start and the latest reason.
+fn merge_errors<'a>(errors: impl Iterator<Item = &'a OngoingError>) -> Option<OngoingError> {
+    errors.cloned().reduce(|first, other| {
+        let (since_ms, failures) = (
+            first.since_ms.min(other.since_ms),
+            first.failures + other.failures,
+        );
+        let latest = if other.latest_ms > first.latest_ms {
+            other
+        } else {
+            first
+        };
+        OngoingError {
+            since_ms,
+            failures,
+            ..latest
+        }
+    })
+}
+
+/// Shared handle through which a workflow's components report their status.
+#[derive(Clone, Debug)]
+pub(crate) struct WorkflowStatusReporter {
+    inner: Arc<Mutex<ReportedStatus>>,
+}
+
+impl WorkflowStatusReporter {
+    pub(crate) fn new(sinks: usize) -> Self {
+        let sinks = vec![ReportedSinkStatus::default(); sinks];
+        let state = ReportedStatus {
+            state: WorkflowRunState::Probing,
+            reason: None,
+            input_errors: BTreeMap::new(),
+            sinks,
+        };
+        Self {
+            inner: Arc::new(Mutex::new(state)),
+        }
+    }
+
+    pub(crate) fn state(&self) -> WorkflowRunState {
+        self.lock().state
+    }
+
+    /// Transitions to `state`. Terminal states are final.
+    pub(crate) fn transition(&self, state: WorkflowRunState, reason: Option<String>) {
+        let mut shown = self.lock();
+        if matches!(
+            shown.state,
+            WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
+        ) {
+            return;
+        }
+        shown.state = state;
+        shown.reason = reason;
+    }
+
+    /// Sets the reason why the workflow has not started, if it is still probing.
+    pub(crate) fn set_probing_reason(&self, reason: Option<String>) {
+        let mut state = self.lock();
+        if state.state == WorkflowRunState::Probing {
+            state.reason = reason;
+        }
+    }
+
+    /// Transitions from `Probing` to `Running`. Does nothing in any other state.
+    pub(crate) fn mark_running(&self) {
+        let mut state = self.lock();
+        if state.state == WorkflowRunState::Probing {
+            state.state = WorkflowRunState::Running;
+            state.reason = None;
+        }
+    }
+
+    pub(crate) fn reason(&self) -> Option<String> {
+        self.lock().reason.clone()
+    }
+
+    pub(crate) fn set_reason(&self, reason: Option<String>) {
+        self.lock().reason = reason;
+    }
+
+    /// Sets or clears the source reader's error.
+    pub(crate) fn set_source_error(&self, reason: Option<String>) {
+        self.set_input_error(&Text::default(), reason);
+    }
+
+    /// Sets or clears the error of an ingress, identified by its step ID.
+    pub(crate) fn set_input_error(&self, input: &Text, reason: Option<String>) {
+        let mut state = self.lock();
+        let mut error = state.input_errors.remove(input);
+        update_error(&mut error, reason);
+        state
+            .input_errors
+            .extend(error.map(|error| (input.clone(), error)));
+    }
+
+    /// Sets or clears a sink's error.
+    pub(crate) fn set_sink_error(&self, sink: usize, reason: Option<String>) {
+        self.set_lane_error((sink, 0), reason);
+    }
+
+    /// Sets or clears the error of one lane of a sink.
+    pub(crate) fn set_lane_error(&self, (sink, lane): (usize, usize), reason: Option<String>) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            update_error(&mut state.lane(lane).error, reason);
+        }
+    }
+
+    /// Records the ingest time of a lane's oldest in-flight message, or `None` once it is
+    /// delivered.
+    pub(crate) fn set_oldest_in_flight(
+        &self,
+        (sink, lane): (usize, usize),
+        oldest_ms: Option<i64>,
+    ) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.lane(lane).oldest_ms = oldest_ms;
+        }
+    }
+
+    /// Counts messages delivered to a sink.
+    pub(crate) fn count_delivered(&self, sink: usize, messages: u64) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.delivered += messages;
+        }
+    }
+
+    /// Returns the number of messages delivered to each sink.
+    pub(crate) fn delivered(&self) -> Vec<u64> {
+        let state = self.lock();
+        state.sinks.iter().map(|sink| sink.delivered).collect()
+    }
+
+    /// Counts messages that could not be delivered to a sink.
+    pub(crate) fn count_errors(&self, sink: usize, errors: u64, reason: &str) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.errors += errors;
+            state.last_error = Some(LastError::now(reason));
+        }
+    }
+
+    /// Returns a sink's number of undelivered messages and its last error.
+    pub(crate) fn errors(&self, sink: usize) -> (u64, Option<LastError>) {
+        let state = self.lock();
+        let sink = state.sinks.get(sink);
+        sink.map_or((0, None), |sink| (sink.errors, sink.last_error.clone()))
+    }
+
+    pub(crate) fn set_lagging(&self, sink: usize, lagging: bool) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.lagging = lagging;
+        }
+    }
+
+    pub(crate) fn source_error(&self) -> Option<OngoingError> {
+        merge_errors(self.lock().input_errors.values())
+    }
+
+    /// Fills in the reported fields of a sink's status.
+    pub(crate) fn fill_sink_status(&self, sink: usize, status: &mut SinkStatus) {
+        if let Some(state) = self.lock().sinks.get(sink) {
+            status.trouble = state.error();
+            status.oldest_ms = state.lanes.iter().filter_map(|lane| lane.oldest_ms).min();
+            status.lagging = state.lagging;
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, ReportedStatus> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Adds a failure to the ongoing error, or clears the error on success.
+fn update_error(error: &mut Option<OngoingError>, reason: Option<String>) {
+    let Some(reason) = reason else {
+        *error = None;
+        return;
+    };
+    let now_ms = clock::now_ms();
+    let (since_ms, failures) = error
+        .as_ref()
+        .map_or((now_ms, 0), |before| (before.since_ms, before.failures));
+    *error = Some(OngoingError {
+        reason,
+        since_ms,
+        latest_ms: now_ms,
+        failures: failures + 1,
+    });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clearing_one_input_error_keeps_the_others() {
+        let status = WorkflowStatusReporter::new(0);
+        status.set_source_error(Some("the database is away".to_owned()));
+        status.set_input_error(&"hook".into(), Some("no room".to_owned()));
+        assert_eq!(status.source_error().unwrap().failures, 2);
+        status.set_input_error(&"hook".into(), None);
+        assert_eq!(
+            status.source_error().unwrap().reason,
+            "the database is away"
+        );
+        status.set_source_error(None);
+        assert_eq!(status.source_error(), None);
+    }
+}

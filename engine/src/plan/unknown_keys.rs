@@ -1,0 +1,58 @@
+//! Finds keys that a step's configuration does not define.
+//!
+//! Graph compilation ignores them, because graphs stored by earlier releases, in the metadata store
+//! or with a backlog, may contain some. [`validate`](crate::validation::check()) rejects them in every new
+//! definition.
+
+use hermod_sdk::{ConfigProblem, nearest};
+use serde_json::Value;
+
+use super::escape;
+
+/// Describes an unknown key. Suggests the closest match in `known` and `unlisted`, or else lists
+/// `known`.
+pub(super) fn describe(key: &str, known: &[&str], unlisted: &[&str]) -> String {
+    match nearest(key, known.iter().chain(unlisted).copied()) {
+        Some(suggestion) => format!("unknown key `{key}`; did you mean `{suggestion}`?"),
+        None if known.is_empty() => format!("unknown key `{key}`"),
+        None => format!(
+            "unknown key `{key}`; valid keys are `{}`",
+            known.join("`, `")
+        ),
+    }
+}
+
+/// Adds every key in `value`, at any depth, that its JSON Schema does not list. `common` holds
+/// extra keys accepted at the top level.
+pub(crate) fn find_unknown_keys(
+    value: &Value,
+    schema: &Value,
+    (pointer, common): (&str, &[&str]),
+    found: &mut Vec<ConfigProblem>,
+) {
+    // An optional object is `anyOf: [object, null]`.
+    for branch in schema["anyOf"].as_array().into_iter().flatten() {
+        find_unknown_keys(value, branch, (pointer, common), found);
+    }
+    match (value, schema["properties"].as_object()) {
+        (Value::Array(items), _) if schema["items"].is_object() => {
+            for (index, item) in items.iter().enumerate() {
+                let pointer = format!("{pointer}/{index}");
+                find_unknown_keys(item, &schema["items"], (&pointer, &[]), found);
+            }
+        }
+        (Value::Object(members), Some(properties)) => {
+            let known: Vec<&str> = properties.keys().map(String::as_str).collect();
+            for (key, member) in members {
+                let pointer = format!("{pointer}/{}", escape(key));
+                if let Some(property) = properties.get(key) {
+                    find_unknown_keys(member, property, (&pointer, &[]), found);
+                } else {
+                    let message = describe(key, &known, common);
+                    found.push(ConfigProblem { pointer, message });
+                }
+            }
+        }
+        _ => {}
+    }
+}

@@ -1,0 +1,324 @@
+//! Searches the messages retained in a workflow's buffer, newest first, and resends them.
+
+use hermod_sdk::Text;
+use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
+use memchr::memmem::Finder;
+
+use super::pipeline::Workflow;
+use crate::{
+    buffer::{orphaned::stream_of, seek},
+    dead_letter::ReplayBuffer,
+    observe::preview::MessagePreview,
+    primitives::clock,
+    storage::{
+        envelope::{self, MessageEnvelope, ReplayInfo, ReplayTarget, RowSchemaEncoding},
+        epoch,
+        log::{DataLog, LogError},
+        row_schemas::BufferRowSchemas,
+    },
+};
+
+/// Number of records per read.
+const CHUNK: u64 = 256;
+
+/// Maximum bytes scanned per request (I9). The caller continues from the returned sequence number.
+const SCAN_BYTES_MAX: usize = 64 << 20;
+
+/// Bytes previewed per message. A text search returns more, because the match may lie beyond this
+/// limit.
+const PREVIEW_BYTES: usize = 4 << 10;
+
+/// Selects messages in a buffer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BrowseFilter {
+    /// Exclusive upper bound on the sequence number.
+    pub before: Option<u64>,
+    /// Inclusive lower bound on the ingest time, in milliseconds since the Unix epoch.
+    pub from_ms: Option<i64>,
+    /// Exclusive upper bound on the ingest time.
+    pub until_ms: Option<i64>,
+    /// Text that the message ID, key or payload must contain.
+    pub contains: Option<String>,
+    /// Maximum number of messages to return.
+    pub limit: usize,
+    /// Whether to return more than a short preview of each message.
+    pub is_whole: bool,
+}
+
+/// A message retained in a buffer.
+#[derive(Clone, Debug)]
+pub struct BufferedMessage {
+    /// Sequence number, as used by sink cursors.
+    pub seq: u64,
+    /// The message as it was ingested.
+    pub message: MessagePreview,
+}
+
+/// One page of search results.
+#[derive(Clone, Debug, Default)]
+pub struct BrowsePage {
+    /// Matching messages, newest first.
+    pub messages: Vec<BufferedMessage>,
+    /// Exclusive upper bound for the next page, or `None` on the last page.
+    pub next: Option<u64>,
+    /// Lowest sequence number within the time range.
+    pub first: u64,
+    /// Ingest time of the oldest retained message, in milliseconds since the Unix epoch.
+    pub oldest_ms: Option<i64>,
+    /// The epoch that the sequence numbers belong to.
+    pub epoch: u64,
+}
+
+/// Searches the buffer of a workflow owned by this node, whether or not it is running. Returns
+/// `None` if the workflow has no buffer in the log.
+pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<BrowsePage> {
+    let (name, stream) = stream_of(log, workflow)?;
+    let bounds = log.bounds(stream)?;
+    let (first, end) = (bounds.first.0, bounds.durable.0);
+    let seq_at = |at_ms| seek::first_at(log, stream, (first, end), at_ms);
+    let low = filter.from_ms.map_or(first, seq_at);
+    let high = filter.until_ms.map_or(end, seq_at);
+    let mut high = filter.before.map_or(high, |before| before.min(high));
+    let search = BufferSearch {
+        log,
+        stream,
+        shapes: BufferRowSchemas::new(log.clone(), name.into()),
+        finder: filter.contains.as_deref().map(Finder::new),
+        is_whole: filter.is_whole,
+    };
+    let mut result = BrowsePage {
+        first: low,
+        epoch: epoch::latest(log, workflow),
+        oldest_ms: (first < end)
+            .then(|| seek::time_at(log, stream, first))
+            .flatten(),
+        ..BrowsePage::default()
+    };
+    let mut searched = 0;
+    while high > low && result.messages.len() < filter.limit && searched < SCAN_BYTES_MAX {
+        let from = high.saturating_sub(CHUNK).max(low);
+        let mut chunk = search.read((from, high), &mut searched);
+        chunk.reverse();
+        let remaining = filter.limit - result.messages.len();
+        high = match chunk.get(remaining.saturating_sub(1)) {
+            Some(last) if chunk.len() > remaining => last.seq,
+            _ => from,
+        };
+        chunk.truncate(remaining);
+        result.messages.extend(chunk);
+    }
+    result.next = (high > low).then_some(high);
+    Some(result)
+}
+
+struct BufferSearch<'a> {
+    log: &'a Log,
+    stream: StreamId,
+    shapes: BufferRowSchemas,
+    finder: Option<Finder<'a>>,
+    is_whole: bool,
+}
+
+impl BufferSearch<'_> {
+    /// Reads the matching messages in a sequence range, in order. Skips damaged records, which the
+    /// workflow has already reported.
+    fn read(&self, (from, until): (u64, u64), searched: &mut usize) -> Vec<BufferedMessage> {
+        let mut result = Vec::new();
+        let mut next = from;
+        while next < until {
+            let limit = LogReadLimit {
+                records: (until - next) as usize,
+                bytes: 8 << 20,
+            };
+            let records = self
+                .log
+                .read(self.stream, Seq(next), limit, ReadVisibility::Durable);
+            let Ok(records) = records else {
+                next += 1;
+                continue;
+            };
+            let Some(last) = records.last() else { break };
+            next = last.seq.0 + 1;
+            for record in &records {
+                *searched += record.payload.len();
+                let is_match = self.is_match(&record.payload);
+                let decoded = is_match
+                    .then(|| envelope::decode(&record.payload, &|id| self.shapes.find(id)).ok());
+                if let Some(MessageEnvelope { message, .. }) = decoded.flatten() {
+                    result.push(BufferedMessage {
+                        seq: record.seq.0,
+                        message: MessagePreview::of(&message, self.preview_bytes()),
+                    });
+                }
+            }
+        }
+        result
+    }
+
+    fn preview_bytes(&self) -> usize {
+        if self.is_whole || self.finder.is_some() {
+            MessagePreview::BYTES_MAX
+        } else {
+            PREVIEW_BYTES
+        }
+    }
+
+    /// Returns whether the raw record contains the search text. The ID, key and payload are stored
+    /// verbatim.
+    fn is_match(&self, record: &[u8]) -> bool {
+        let finder = self.finder.as_ref();
+        finder.is_none_or(|finder| finder.find(record).is_some())
+    }
+}
+
+/// Selects retained messages to resend.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ResendRequest {
+    /// Half-open range of sequence numbers.
+    pub seqs: (u64, u64),
+    /// Text that a message must contain.
+    pub contains: Option<String>,
+    /// Sinks to resend to.
+    pub sinks: Vec<Text>,
+}
+
+/// Tests whether a message contains a string.
+type TextMatcher = fn(&MessagePreview, &str) -> bool;
+
+impl Workflow {
+    /// Appends retained messages to the buffer again, unchanged, and returns their count and the
+    /// sequence number to continue from. Each call handles a bounded number of messages. Returns
+    /// `None` if the workflow retains no messages in the log.
+    ///
+    /// The matcher makes the final decision on text matches, because a raw record contains more
+    /// than users are shown.
+    ///
+    /// # Errors
+    /// Fails if the log rejects the write, in which case nothing is appended.
+    pub async fn send_again(
+        &self,
+        log: &Log,
+        request: &ResendRequest,
+        matcher: TextMatcher,
+    ) -> Result<Option<(u64, Option<u64>)>, LogError> {
+        let Some(replay_buffer) = ReplayBuffer::active(log, self.id()) else {
+            return Ok(None);
+        };
+        let (reader, owned_request) = (log.clone(), request.clone());
+        let (name, stream) = (replay_buffer.name().clone(), replay_buffer.stream());
+        let read = tokio::task::spawn_blocking(move || {
+            read_for_resend(&reader, (name, stream), &owned_request, matcher)
+        });
+        let (replays, next) = read.await.unwrap_or_default();
+        if !replays.is_empty() {
+            let data = DataLog::new(log.clone());
+            let enqueued = data.enqueue(|| {
+                let mut batch = Batch::new();
+                for (message, replay) in &replays {
+                    batch.append_with(stream, |out| {
+                        envelope::encode(message, Some(replay), RowSchemaEncoding::Inline, out);
+                    });
+                }
+                replay_buffer.record(log, &[], &mut batch);
+                batch
+            });
+            let ticket = enqueued.await?;
+            let first = ticket.first(stream).map_or(0, |first| first.0);
+            ticket.await?;
+            let mut batch = Batch::new();
+            replay_buffer.record_end(log, first + replays.len() as u64, &mut batch);
+            if !batch.is_empty() {
+                // No need to wait: until this write lands, the buffer is assumed to contain
+                // replays.
+                drop(log.append(batch));
+            }
+        }
+        Ok(Some((replays.len() as u64, next)))
+    }
+}
+
+/// Maximum number of messages and bytes resent per call.
+const RESEND_LIMITS: (usize, usize) = (1_000, 4 << 20);
+
+type ReplayedMessages = Vec<(hermod_sdk::Message, ReplayInfo)>;
+
+/// Reads the messages to resend, along with their replay targets.
+fn read_for_resend(
+    log: &Log,
+    (name, stream): (Text, StreamId),
+    request: &ResendRequest,
+    matcher: TextMatcher,
+) -> (ReplayedMessages, Option<u64>) {
+    let shapes = BufferRowSchemas::new(log.clone(), name);
+    let finder = request.contains.as_deref().map(Finder::new);
+    let now_ms = clock::now_ms();
+    let (mut next, until) = request.seqs;
+    let first = log.bounds(stream).map_or(next, |bounds| bounds.first.0);
+    next = next.max(first);
+    let mut replays: ReplayedMessages = Vec::new();
+    let (mut bytes, mut searched) = (0, 0);
+    while next < until
+        && replays.len() < RESEND_LIMITS.0
+        && bytes < RESEND_LIMITS.1
+        && searched < SCAN_BYTES_MAX
+    {
+        let limit = LogReadLimit {
+            records: ((until - next) as usize).min(RESEND_LIMITS.0 - replays.len()),
+            bytes: RESEND_LIMITS.1,
+        };
+        let Ok(records) = log.read(stream, Seq(next), limit, ReadVisibility::Durable) else {
+            next += 1;
+            continue;
+        };
+        let Some(last) = records.last() else { break };
+        next = last.seq.0 + 1;
+        for record in &records {
+            searched += record.payload.len();
+            let is_match = finder
+                .as_ref()
+                .is_none_or(|finder| finder.find(&record.payload).is_some());
+            if !is_match {
+                continue;
+            }
+            let find = |id| shapes.find(id);
+            let Ok(MessageEnvelope {
+                mut message,
+                replay,
+            }) = envelope::decode(&record.payload, &find)
+            else {
+                continue;
+            };
+            let contains_text = |text| {
+                matcher(
+                    &MessagePreview::of(&message, MessagePreview::BYTES_MAX),
+                    text,
+                )
+            };
+            if !request.contains.as_deref().is_none_or(contains_text) {
+                continue;
+            }
+            bytes += record.payload.len();
+            // A resent message must not advance the source position, and counts as ingested now.
+            message.position = None;
+            message.ingest_time_ms = now_ms;
+            let sinks = request.sinks.clone();
+            let target = match replay.map(|replay| replay.target) {
+                Some(ReplayTarget::Sinks(_)) => ReplayTarget::Sinks(sinks),
+                Some(ReplayTarget::Graph(_)) => ReplayTarget::Graph(sinks),
+                Some(ReplayTarget::Decoder(_)) | None => ReplayTarget::Decoder(sinks),
+            };
+            replays.push((
+                message,
+                ReplayInfo {
+                    target,
+                    origin: None,
+                },
+            ));
+        }
+    }
+    let more = next < until
+        && log
+            .bounds(stream)
+            .is_some_and(|bounds| next < bounds.durable.0);
+    (replays, more.then_some(next))
+}

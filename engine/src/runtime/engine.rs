@@ -1,0 +1,463 @@
+//! A node's engine: one write-ahead log, one set of metrics and any number of workflows.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::{RemoteLogName, SinkHost, Text};
+use hermod_wal::Batch;
+
+use super::{
+    options::EngineOptions,
+    pipeline::{EngineResources, Pipeline, PipelineShared, Workflow},
+    takeover::{self, StartError, WorkflowTakeover},
+};
+use crate::{
+    buffer::{
+        orphaned::{self, BufferBacklog, FencedBufferOutcome},
+        ownership::WorkflowOwnership,
+        remote::RemoteBufferLog,
+    },
+    dead_letter::{DeadLetterQueue, DeadLetterRegistry, crash_guard::CrashGuard},
+    observe::{metrics::EngineMetrics, status::WorkflowRunState},
+    plan::{SinkPlan, WorkflowPlan},
+    primitives::{compute::ComputePool, tasks::TaskGroup},
+    state,
+    storage::{keys, log::DataLog},
+};
+
+/// Runs workflows.
+#[derive(Clone)]
+pub struct Engine {
+    inner: Arc<EngineInner>,
+}
+
+struct EngineInner {
+    options: EngineOptions,
+    resources: EngineResources,
+    tasks: TaskGroup,
+    running: Mutex<HashMap<Text, Arc<PipelineShared>>>,
+    dead_letter_queues: Arc<DeadLetterRegistry>,
+    /// Held while workflow gauges are updated or removed.
+    gauges: Mutex<()>,
+    /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
+    paused: Mutex<HashMap<Text, BTreeSet<String>>>,
+}
+
+impl Engine {
+    /// Creates an engine.
+    pub fn new(options: EngineOptions) -> Self {
+        let resources = EngineResources {
+            host: SinkHost::default(),
+            compute: Arc::new(ComputePool::new()),
+            crash_guard: options.log.as_ref().map(|log| CrashGuard::new(log.dir())),
+        };
+        let inner = EngineInner {
+            options,
+            resources,
+            tasks: TaskGroup::new(),
+            running: Mutex::default(),
+            dead_letter_queues: Arc::default(),
+            gauges: Mutex::default(),
+            paused: Mutex::default(),
+        };
+        Self {
+            inner: Arc::new(inner),
+        }
+    }
+
+    /// Takes over a workflow and starts it. It runs until its source ends, it fails, or it is
+    /// stopped.
+    ///
+    /// # Errors
+    /// Returns [`StartError`] if the takeover fails. An unreachable source or sink is not an error:
+    /// it is reported in the status and retried.
+    pub async fn start(&self, plan: WorkflowPlan) -> Result<Workflow, StartError> {
+        self.take_over(plan, None).await
+    }
+
+    /// Takes over a workflow under a lease from the metadata store. A local backlog that another
+    /// owner has fenced in the meantime is orphaned.
+    ///
+    /// # Errors
+    /// See [`Engine::start`]. Also returns [`StartError::Stale`].
+    pub async fn start_owned(
+        &self,
+        plan: WorkflowPlan,
+        ownership: WorkflowOwnership,
+    ) -> Result<Workflow, StartError> {
+        self.take_over(plan, Some(ownership)).await
+    }
+
+    async fn take_over(
+        &self,
+        mut plan: WorkflowPlan,
+        ownership: Option<WorkflowOwnership>,
+    ) -> Result<Workflow, StartError> {
+        let lookups = plan.take_lookup_sources();
+        let dead_letter_sink = plan.take_dead_letter_sink();
+        plan.sinks
+            .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
+        let buffer_sink = plan.take_buffer_sink();
+        self.ensure_not_running(&plan.id)?;
+        let options = &self.inner.options;
+        let remote_buffer = match buffer_sink {
+            Some(sink_config) => Some(self.open_remote_buffer(&plan, sink_config).await?),
+            None => None,
+        };
+        let log = remote_buffer.as_ref().map(|buffer| buffer.log.clone());
+        let log = log.or_else(|| self.log());
+        // The previous owner left everything in the remote buffer, so nothing in it is fenced.
+        let ownership = ownership.map(|ownership| WorkflowOwnership {
+            since: if remote_buffer.is_some() {
+                0
+            } else {
+                ownership.since
+            },
+            ..ownership
+        });
+        // Block replays, which could otherwise go into a buffer that is being retired.
+        let _guard = self.lock_dead_letters(&plan.id).await;
+        let takeover = match &log {
+            Some(log) => {
+                let dropped = &options.drop_removed_sinks;
+                let takeover = takeover::take_over(log, &plan, dropped, ownership.as_ref()).await?;
+                state::remove_stale_state(log, &plan.id, &plan.sinks).await?;
+                takeover
+            }
+            None => takeover::in_memory(&plan)?,
+        };
+        takeover.versions.connect(&lookups);
+        let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
+            Some((sink, takeover::node_id(log).await?))
+        } else {
+            if let Some(letters) = self.dead_letters(&plan.id) {
+                letters.clear_closed().await?;
+            }
+            None
+        };
+        self.run(plan, takeover, (log, remote_buffer), dead_letter_sink)
+    }
+
+    /// Opens the log of a workflow that uses a remote buffer.
+    async fn open_remote_buffer(
+        &self,
+        plan: &WorkflowPlan,
+        (sink, replicas): (SinkPlan, Option<u8>),
+    ) -> Result<RemoteBufferLog, StartError> {
+        let workflow = &plan.id;
+        let unusable = |reason: String| StartError::Corrupt {
+            name: keys::buffer(workflow),
+            reason,
+        };
+        let node = self.log().ok_or(StartError::NoLog)?;
+        let undelivered =
+            orphaned::backlog(node.log(), workflow).map_or(0, |found| found.messages());
+        if undelivered > 0 {
+            return Err(unusable(format!(
+                "has {undelivered} undelivered messages; run the workflow with \
+                 `buffer: {{ type: file }}` until they are delivered"
+            )));
+        }
+        let dir = node
+            .log()
+            .dir()
+            .with_file_name("journals")
+            .join(&**workflow);
+        let name = RemoteLogName::new(workflow.clone(), replicas);
+        let opened = RemoteBufferLog::open(sink.factory, name, dir).await;
+        let remote_buffer = opened.map_err(|reason| {
+            unusable(format!(
+                "is in the remote buffer of sink `{}`, which cannot be opened: {reason}",
+                sink.id
+            ))
+        })?;
+        tracing::info!(workflow = %workflow, sink = %sink.id, "{}", remote_buffer.guarantees.words);
+        self.inner.dead_letter_queues.remove(workflow);
+        remote_buffer.adopt_positions(&node, workflow).await?;
+        Ok(remote_buffer)
+    }
+
+    /// Drains an orphaned buffer under its own lease. The workflow completes once every sink has
+    /// received all messages.
+    ///
+    /// `plan` supplies the current sinks and their delivery settings. Its source is not used.
+    ///
+    /// # Errors
+    /// See [`Engine::start`].
+    pub async fn drain_stranded(
+        &self,
+        mut plan: WorkflowPlan,
+        scope: &str,
+        epoch: u64,
+    ) -> Result<Workflow, StartError> {
+        self.ensure_not_running(scope)?;
+        let lookups = plan.take_lookup_sources();
+        drop(plan.take_dead_letter_sink());
+        plan.sinks
+            .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
+        let log = self.log().ok_or(StartError::NoLog)?;
+        let dropped = &self.inner.options.drop_removed_sinks;
+        let takeover = takeover::take_over_orphan(&log, &plan, dropped, (scope, epoch)).await?;
+        takeover.versions.connect(&lookups);
+        self.run(plan, takeover, (Some(log), None), None)
+    }
+
+    /// Lists the buffers on this node's disk, both active and orphaned.
+    pub fn backlogs(&self) -> Vec<BufferBacklog> {
+        let log = &self.inner.options.log;
+        log.as_ref().map_or_else(Vec::new, orphaned::backlogs)
+    }
+
+    /// Retires a workflow's buffer if another owner took over while this node was down.
+    ///
+    /// # Errors
+    /// Returns [`StartError::Running`] or a log error.
+    pub async fn set_aside(
+        &self,
+        workflow: &str,
+        store: &str,
+        since: u64,
+    ) -> Result<FencedBufferOutcome, StartError> {
+        let Some(log) = self.log() else {
+            return Ok(FencedBufferOutcome::Nothing);
+        };
+        self.ensure_not_running(workflow)?;
+        let _guard = self.lock_dead_letters(workflow).await;
+        if !orphaned::is_fenced(log.log(), workflow, store, since) {
+            return Ok(FencedBufferOutcome::Nothing);
+        }
+        let outcome = orphaned::classify(log.log(), workflow);
+        log.append(|| {
+            let mut batch = Batch::new();
+            orphaned::retire(log.log(), workflow, &outcome, &mut batch);
+            batch.reserved();
+            batch
+        })
+        .await?;
+        takeover::report(workflow, &outcome);
+        Ok(outcome)
+    }
+
+    /// Deletes an orphaned buffer and its messages.
+    ///
+    /// # Errors
+    /// Returns [`StartError::Running`] while the buffer is being drained, or a log error.
+    pub async fn discard_stranded(&self, scope: &str) -> Result<(), StartError> {
+        let Some(log) = self.log() else { return Ok(()) };
+        self.ensure_not_running(scope)?;
+        if !scope.contains('~') {
+            return Ok(());
+        }
+        log.append(|| {
+            let mut batch = Batch::new();
+            orphaned::remove_buffer(log.log(), scope, &mut batch);
+            batch.reserved();
+            batch
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// Deletes an orphaned buffer if it is fully drained, and returns whether it did. More messages
+    /// may have been added since the drain.
+    ///
+    /// # Errors
+    /// See [`Engine::discard_stranded`].
+    pub async fn discard_drained(&self, scope: &str) -> Result<bool, StartError> {
+        let Some(log) = self.log() else {
+            return Ok(true);
+        };
+        let workflow = scope.split('~').next().unwrap_or(scope);
+        let _guard = self.lock_dead_letters(workflow).await;
+        let undelivered = orphaned::backlog(log.log(), scope).map_or(0, |found| found.messages());
+        if undelivered > 0 {
+            return Ok(false);
+        }
+        self.discard_stranded(scope).await?;
+        Ok(true)
+    }
+
+    /// Blocks replays of a workflow's dead letters until the guard is dropped.
+    async fn lock_dead_letters(&self, workflow: &str) -> Option<tokio::sync::OwnedMutexGuard<()>> {
+        let letters = self.dead_letters(workflow)?;
+        Some(letters.lock_updates().await)
+    }
+
+    /// Returns a workflow's dead-letter queue if it exists in the log, whether or not the workflow
+    /// is running.
+    pub fn dead_letters(&self, workflow: &str) -> Option<DeadLetterQueue> {
+        self.inner.dead_letter_queues.find(&self.log()?, workflow)
+    }
+
+    fn log(&self) -> Option<DataLog> {
+        self.inner.options.log.clone().map(DataLog::new)
+    }
+
+    /// Fails if the workflow is running.
+    fn ensure_not_running(&self, scope: &str) -> Result<(), StartError> {
+        match self.running().get(scope) {
+            Some(shared) if !shared.ended.is_cancelled() => Err(StartError::Running {
+                workflow: shared.plan.id.clone(),
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    fn run(
+        &self,
+        plan: WorkflowPlan,
+        takeover: WorkflowTakeover,
+        (log, remote_buffer): (Option<DataLog>, Option<RemoteBufferLog>),
+        dead_letter_sink: Option<(SinkPlan, u64)>,
+    ) -> Result<Workflow, StartError> {
+        let letters = log
+            .as_ref()
+            .map(|log| self.inner.dead_letter_queues.get_or_create(log, &plan.id));
+        let letters = letters.transpose()?;
+        let options = self.inner.options.clone();
+        if let Some(letters) = letters.as_ref().filter(|_| dead_letter_sink.is_some()) {
+            letters.track_closed()?;
+        }
+        let environment = (options, self.inner.resources.clone());
+        let mut pipeline = Pipeline::new(plan, takeover, (log, letters), environment)?;
+        // A remote buffer has its own log, and its server enforces the limits.
+        if remote_buffer.is_none() {
+            pipeline.enforce_quota();
+        }
+        if let Some((sink, node)) = dead_letter_sink {
+            pipeline.set_dead_letter_sink(sink, node);
+        }
+        let shared = pipeline.shared().clone();
+        self.running().insert(shared.scope.clone(), shared.clone());
+        if let Some(paused) = self.paused().get(&shared.plan.id) {
+            Workflow::new(shared.clone()).pause_sinks(paused);
+        }
+        let (letters, workflow) = (
+            self.inner.dead_letter_queues.clone(),
+            shared.plan.id.clone(),
+        );
+        let cleanup = async move {
+            if let Some(remote_buffer) = remote_buffer {
+                letters.remove(&workflow);
+                remote_buffer.close().await;
+            }
+        };
+        self.inner.tasks.spawn("workflow", pipeline.run(cleanup));
+        Ok(Workflow::new(shared))
+    }
+
+    /// Removes a finished workflow's handle and metrics.
+    pub fn forget(&self, id: &str) {
+        let _guard = self.gauges();
+        let mut running = self.running();
+        if running
+            .get(id)
+            .is_some_and(|shared| shared.ended.is_cancelled())
+            && let Some(shared) = running.remove(id)
+        {
+            self.metrics().remove_workflow(&shared.plan);
+        }
+    }
+
+    /// Returns handles to all started workflows, including finished ones. Drains of orphaned
+    /// buffers are not included.
+    pub fn workflows(&self) -> Vec<Workflow> {
+        let mut workflows: Vec<_> = self
+            .running()
+            .values()
+            .filter(|shared| shared.scope == shared.plan.id)
+            .map(|shared| Workflow::new(shared.clone()))
+            .collect();
+        workflows.sort_by(|a, b| a.id().cmp(b.id()));
+        workflows
+    }
+
+    /// Returns the handle to a started workflow.
+    pub fn workflow(&self, id: &str) -> Option<Workflow> {
+        self.running()
+            .get(id)
+            .map(|shared| Workflow::new(shared.clone()))
+    }
+
+    /// Returns the services that the engine provides to its sinks and to the consumers of their
+    /// output.
+    pub fn host(&self) -> &SinkHost {
+        &self.inner.resources.host
+    }
+
+    /// Returns the engine's metrics.
+    pub fn metrics(&self) -> &EngineMetrics {
+        &self.inner.options.metrics
+    }
+
+    /// Refreshes the gauges and returns all metrics in the Prometheus text format.
+    pub fn metrics_text(&self) -> String {
+        let metrics = self.metrics();
+        let _guard = self.gauges();
+        let mut active = 0;
+        for workflow in self.workflows() {
+            let status = workflow.status();
+            let labels = [&*status.id];
+            active += i64::from(matches!(
+                status.state,
+                WorkflowRunState::Running | WorkflowRunState::Draining
+            ));
+            metrics
+                .buffered
+                .with_label_values(&labels)
+                .set(status.buffered as i64);
+            let open = status.dead_letters.unwrap_or(0);
+            metrics
+                .dead_letters_open
+                .with_label_values(&labels)
+                .set(open as i64);
+            metrics
+                .taps
+                .with_label_values(&labels)
+                .set(workflow.taps() as i64);
+            for (sink, flow) in status.sinks.iter().zip(workflow.flows()) {
+                metrics.record_sink_flow([&*status.id, &*sink.id], &flow);
+            }
+        }
+        metrics
+            .active
+            .with_label_values(&[&*self.inner.options.worker])
+            .set(active);
+        metrics.text()
+    }
+
+    /// Pauses the given sinks of a workflow and resumes all others. Also applies if the workflow
+    /// starts later.
+    pub fn pause_sinks(&self, workflow: &str, paused: BTreeSet<String>) {
+        // Hold the lock throughout, so that a run starting concurrently is either seen here or sees
+        // this update.
+        let mut all = self.paused();
+        if let Some(running) = self.workflow(workflow) {
+            running.pause_sinks(&paused);
+        }
+        if paused.is_empty() {
+            all.remove(workflow);
+        } else {
+            all.insert(workflow.into(), paused);
+        }
+    }
+
+    fn paused(&self) -> MutexGuard<'_, HashMap<Text, BTreeSet<String>>> {
+        let paused = &self.inner.paused;
+        paused.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn gauges(&self) -> MutexGuard<'_, ()> {
+        let gauges = &self.inner.gauges;
+        gauges.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn running(&self) -> MutexGuard<'_, HashMap<Text, Arc<PipelineShared>>> {
+        self.inner
+            .running
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}

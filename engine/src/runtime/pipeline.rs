@@ -1,0 +1,635 @@
+//! Assembles and starts the components of a running workflow.
+
+mod auto_replay;
+mod inputs;
+mod outcome;
+mod quota;
+mod reading;
+mod savepoints;
+mod shutdown;
+mod workflow;
+
+use std::{
+    future::Future,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU64},
+    },
+};
+
+use hermod_sdk::{SinkContext, SinkHost, SinkOwnership as Right, SourceFactory, Text};
+use tokio::{
+    sync::{mpsc, watch},
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+
+use super::{
+    options::EngineOptions,
+    takeover::{StartError, WorkflowTakeover},
+};
+use crate::{
+    buffer::{
+        WorkflowBuffer,
+        checkpoint::{CheckpointSetup, Checkpointer},
+        progress::DeliveryProgress,
+    },
+    dead_letter::{
+        DeadLetterQueue,
+        coordinator::ReplayCoordinator,
+        crash_guard::{CrashGuard, CrashRegistration},
+        sink_sync::DeadLetterSinkSync,
+    },
+    delivery::{
+        self, FeedConsumer, FlowControl, SinkDelivery, SinkShutdown,
+        dispatcher::{
+            ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, EvaluatorContext,
+            GraphVersions, SINK_QUEUE_CAPACITY, SinkFeed, TransactionalSources,
+        },
+        probes::StartupProbes,
+    },
+    ingest::{
+        ingress::Ingress, position_tracker::IngestPositionTracker, source_mailbox::SourceMailbox,
+        source_reader,
+    },
+    observe::{
+        metrics::EngineMetrics,
+        status::{WorkflowRunState, WorkflowStatusReporter},
+        tap::TapRegistry,
+    },
+    plan::{AcknowledgmentLevel, SinkPlan, WorkflowPlan},
+    primitives::{compute::ComputePool, panics, stop::StopReason, tasks::TaskGroup},
+    state::{self, OperatorRunner, savepoint},
+    storage::{keys, log::DataLog},
+};
+use auto_replay::AutoReplayer;
+use inputs::open_inputs;
+
+pub use outcome::{DrainOutcome, WorkflowOutcome};
+pub use workflow::Workflow;
+
+/// State shared between a running workflow and its handles.
+pub(crate) struct PipelineShared {
+    pub(crate) plan: WorkflowPlan,
+    /// The workflow ID, or the scope of the orphaned buffer being drained.
+    pub(crate) scope: Text,
+    pub(crate) epoch: u64,
+    pub(crate) buffer: WorkflowBuffer,
+    /// Sequence numbers of the next message and the next dead letter at the start of the run.
+    pub(crate) start_seqs: (u64, u64),
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) versions: GraphVersions,
+    pub(crate) taps: Arc<TapRegistry>,
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    /// Entry points for pushed messages.
+    pub(crate) ingresses: Vec<Ingress>,
+    pub(crate) source_control: Arc<SourceMailbox>,
+    pub(crate) recovery: Arc<ReplayCoordinator>,
+    /// Flow control state of each sink.
+    pub(crate) flows: Vec<Arc<FlowControl>>,
+    /// Requests a drain, with its deadline.
+    pub(crate) drain: watch::Sender<Option<Instant>>,
+    /// Stops all components immediately.
+    pub(crate) abort: CancellationToken,
+    /// Canceled when the workflow has stopped.
+    pub(crate) ended: CancellationToken,
+}
+
+/// Resources shared by all workflows of an engine.
+#[derive(Clone)]
+pub(crate) struct EngineResources {
+    pub(crate) host: SinkHost,
+    pub(crate) compute: Arc<ComputePool>,
+    /// `None` if the engine has no log.
+    pub(crate) crash_guard: Option<Arc<CrashGuard>>,
+}
+
+/// The components of a workflow, ready to run.
+pub(crate) struct Pipeline {
+    shared: Arc<PipelineShared>,
+    checkpoint: Arc<Checkpointer>,
+    options: EngineOptions,
+    host: SinkHost,
+    log: Option<DataLog>,
+    source: Option<Arc<dyn SourceFactory>>,
+    position: Option<hermod_sdk::Position>,
+    generation: u64,
+    evaluator: EvaluatorContext,
+    stop_reading: CancellationToken,
+    dead_letter_sink: Option<Arc<DeadLetterSinkSync>>,
+    /// Stateful operators in topological order.
+    operators: Vec<OperatorRunner>,
+    position_tracker: Arc<IngestPositionTracker>,
+    crash_registration: Option<CrashRegistration>,
+}
+
+/// Handles to the running components and their results.
+struct PipelineComponents {
+    tasks: TaskGroup,
+    failures: mpsc::Receiver<(&'static str, StopReason)>,
+    delivery_tasks: TaskGroup,
+    source_reader: Option<tokio::sync::oneshot::Receiver<source_reader::SourceReaderOutcome>>,
+    end: watch::Sender<Option<u64>>,
+}
+
+impl Pipeline {
+    pub(crate) fn new(
+        plan: WorkflowPlan,
+        takeover: WorkflowTakeover,
+        (log, dead_letters): (Option<DataLog>, Option<DeadLetterQueue>),
+        (options, resources): (EngineOptions, EngineResources),
+    ) -> Result<Self, StartError> {
+        let drains = takeover.is_draining_orphan(&plan);
+        let ended = CancellationToken::new();
+        let WorkflowTakeover {
+            epoch,
+            scope,
+            buffer,
+            cursors,
+            position,
+            generation,
+            versions,
+            only_replays,
+            replica,
+        } = takeover;
+        let progress = Arc::new(DeliveryProgress::new(&cursors, buffer.ring()));
+        let status = WorkflowStatusReporter::new(plan.sinks.len());
+        let auto_replays = plan.replays_automatically() && dead_letters.is_some() && !drains;
+        let recovery = Arc::new(ReplayCoordinator::new(auto_replays));
+        let inputs = (!drains).then(|| {
+            let shared_state = (&buffer, &progress, &recovery);
+            open_inputs(&plan, shared_state, &status, &options, &ended)
+        });
+        let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
+        let ring_position = matches!(buffer, WorkflowBuffer::Ring(_)) && source.is_some();
+        let checkpoint = Checkpointer::new(CheckpointSetup {
+            log: log.clone(),
+            plan: &plan,
+            scope: scope.clone(),
+            epoch,
+            buffer: buffer.clone(),
+            position_key: ring_position.then(|| keys::position(&plan.id, &plan.source.id)),
+            progress: &progress,
+            replica,
+            supports_savepoints: savepoint::are_supported(&plan),
+            start_position: position.clone(),
+        });
+        init_metrics(&versions, (&plan, &progress), &options.metrics);
+        let shared = PipelineShared {
+            start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
+            recovery,
+            flows: flows(&plan),
+            versions,
+            taps: Arc::default(),
+            scope,
+            epoch,
+            buffer,
+            progress,
+            status,
+            dead_letters,
+            ingresses,
+            source_control: Arc::new(SourceMailbox::new()),
+            drain: watch::Sender::new(None),
+            abort: CancellationToken::new(),
+            ended,
+            plan,
+        };
+        let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
+        let isolation = (resources.compute, crash_registration.as_ref());
+        Ok(Self {
+            operators: operator_runners(&shared, log.as_ref(), &options.metrics)?,
+            evaluator: evaluator(&shared, only_replays, isolation, &options.metrics),
+            shared: Arc::new(shared),
+            checkpoint: Arc::new(checkpoint),
+            options,
+            host: resources.host,
+            log,
+            source,
+            position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
+            position,
+            generation,
+            stop_reading: CancellationToken::new(),
+            dead_letter_sink: None,
+            crash_registration,
+        })
+    }
+
+    /// Copies every dead letter to `sink`, labeled with this node's ID.
+    pub(crate) fn set_dead_letter_sink(&mut self, sink: SinkPlan, node: u64) {
+        let dead_letters = self.shared.dead_letters.clone().zip(self.log.clone());
+        self.dead_letter_sink = dead_letters.map(|(dead_letters, log)| {
+            Arc::new(DeadLetterSinkSync {
+                workflow: self.shared.plan.id.clone(),
+                epoch: self.shared.epoch,
+                node: format!("{node:016x}"),
+                sink,
+                host: self.host.clone(),
+                dead_letters,
+                log,
+                status: self.shared.status.clone(),
+                sync_lock: tokio::sync::Mutex::default(),
+                is_reported: AtomicBool::default(),
+                next_seq: AtomicU64::default(),
+            })
+        });
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<PipelineShared> {
+        &self.shared
+    }
+
+    /// Runs the workflow to completion. The given future is awaited before the `ended` token is
+    /// canceled.
+    pub(crate) async fn run(mut self, cleanup: impl Future<Output = ()> + Send) {
+        let workflow = self.shared.plan.id.clone();
+        let (state, reason) = match panics::supervise("the workflow", self.run_to_end()).await {
+            Ok(state) => (state, None),
+            Err(StopReason::Cancelled) => (WorkflowRunState::Stopped, None),
+            Err(StopReason::Full { error } | StopReason::Failed { error }) => {
+                (WorkflowRunState::Failed, Some(error))
+            }
+        };
+        if let Some(error) = &reason {
+            tracing::error!(%workflow, error, "workflow failed");
+            let failures = &self.options.metrics.workflow_failures;
+            failures.with_label_values(&[&*workflow]).inc();
+            // If the supervisor itself panicked, components may still be running.
+            self.shared.abort.cancel();
+        } else {
+            tracing::info!(%workflow, state = state.as_str(), "workflow stopped");
+        }
+        self.shared.status.transition(state, reason);
+        if let Some(dead_letters) = &self.shared.dead_letters {
+            // I4: only after the sinks have stopped.
+            dead_letters.key_queues().stop(self.shared.epoch);
+        }
+        if let Err(panic) = panics::catch_async(cleanup).await {
+            tracing::error!(%workflow, "closing the remote buffer {panic}");
+        }
+        drop(self.crash_registration.take());
+        self.shared.ended.cancel();
+    }
+
+    async fn run_to_end(&self) -> Result<WorkflowRunState, StopReason> {
+        let mut components = self.start_components();
+        match panics::catch_async(self.supervise_components(&mut components)).await {
+            Ok(ended) => ended,
+            Err(panic) => {
+                let stop = panic.stop("stopping the workflow");
+                self.fail(&mut components, "workflow", stop).await
+            }
+        }
+    }
+
+    fn start_components(&self) -> PipelineComponents {
+        let (report, failures) = mpsc::channel(16);
+        let tasks = TaskGroup::new();
+        let delivered = TaskGroup::new();
+        let end = watch::Sender::new(None);
+        let probes = StartupProbes::new(
+            self.shared.plan.id.clone(),
+            self.shared.status.clone(),
+            self.shared.drain.subscribe(),
+        );
+        self.start(&tasks, "startup", &report, self.startup(probes.clone()));
+        self.start_deliveries(&delivered, &report, &probes, end.subscribe());
+        if let Some(queue) = self.dead_letter_sink.clone() {
+            self.start(&tasks, "dead-letter sink", &report, async move {
+                queue.run().await
+            });
+        }
+        let workflow = Workflow::new(self.shared.clone());
+        if let Some(redrive) = AutoReplayer::new(workflow, self.dead_letter_sink.clone()) {
+            self.start(&tasks, "dead-letter replay", &report, redrive.run());
+        }
+        let checkpoint = self.checkpoint.clone();
+        self.start(&tasks, "checkpoint", &report, async move {
+            checkpoint.run().await
+        });
+        let checkpoint = self.checkpoint.clone();
+        self.start(&tasks, "replica", &report, async move {
+            checkpoint.replicate().await
+        });
+        for operator in &self.operators {
+            self.start(&tasks, "timer", &report, operator.clone().supervise_timer());
+        }
+        if let Some(saver) = self.savepoint_writer() {
+            self.start(&tasks, "savepoints", &report, async move {
+                saver.run().await;
+                Ok(())
+            });
+        }
+        let intake = self
+            .source
+            .clone()
+            .map(|factory| self.start_source_reader(&tasks, &report, probes, factory));
+        if intake.is_none() {
+            // There is no source reader, so no command would ever be answered.
+            drop(self.shared.source_control.take_receiver());
+        }
+        PipelineComponents {
+            tasks,
+            failures,
+            delivery_tasks: delivered,
+            source_reader: intake,
+            end,
+        }
+    }
+
+    /// Opens the ingress and marks the workflow as running once enough connectors are reachable.
+    fn startup(
+        &self,
+        probes: StartupProbes,
+    ) -> impl Future<Output = Result<(), StopReason>> + Send + 'static {
+        let shared = self.shared.clone();
+        let pulls = self.source.is_some();
+        // At level `delivered`, pushing waits for every sink; at `durable`, the ingress is open
+        // from the start.
+        let needs_all_sinks = !shared.ingresses.is_empty()
+            && shared.plan.acknowledge == AcknowledgmentLevel::Delivered;
+        let sinks = if needs_all_sinks {
+            shared.plan.sinks.len()
+        } else {
+            1
+        };
+        async move {
+            shared.recovery.wait_for_startup_replay().await;
+            if !probes.ready(pulls, sinks).await {
+                return Ok(());
+            }
+            for ingress in &shared.ingresses {
+                ingress.gate().open();
+            }
+            shared.status.mark_running();
+            tracing::info!(
+                workflow = %shared.plan.id, epoch = shared.epoch,
+                acknowledge = shared.plan.acknowledge.as_str(), "workflow running"
+            );
+            Ok(())
+        }
+    }
+
+    /// Spawns a component and reports its failure or panic.
+    fn start(
+        &self,
+        tasks: &TaskGroup,
+        name: &'static str,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
+        component: impl Future<Output = Result<(), StopReason>> + Send + 'static,
+    ) {
+        let report = report.clone();
+        let abort = self.shared.abort.clone();
+        let cancelled = tasks.cancelled().clone();
+        let component = Box::pin(component);
+        tasks.spawn(name, async move {
+            let task = format!("the {name} task");
+            let result = tokio::select! {
+                // I13: a task that dies fails its workflow.
+                result = panics::supervise(&task, component) => result,
+                () = abort.cancelled() => Ok(()),
+                () = cancelled.cancelled() => Ok(()),
+            };
+            if let Err(stop) = result {
+                // One failure is enough: if the channel is full or closed, the workflow is already
+                // stopping.
+                drop(report.try_send((name, stop)));
+            }
+        });
+    }
+
+    fn start_deliveries(
+        &self,
+        tasks: &TaskGroup,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
+        probes: &StartupProbes,
+        end: watch::Receiver<Option<u64>>,
+    ) {
+        let PipelineShared {
+            plan,
+            progress,
+            status,
+            buffer,
+            ..
+        } = &*self.shared;
+        let cursors = progress.cursors();
+        let claimed = cursors.iter().copied().max().unwrap_or(0);
+        let membership = Arc::new(DispatcherMembership::new(&cursors, claimed));
+        let mut queues = Vec::new();
+        for (index, sink) in plan.sinks.iter().enumerate() {
+            let (queue, receiver) = mpsc::channel(SINK_QUEUE_CAPACITY);
+            queues.push((queue, sink.delivery.on_slow_sink));
+            let catch_up_evaluator = ChunkEvaluator::new(self.evaluator.clone(), false);
+            let mut feed = SinkFeed::new(
+                index,
+                receiver,
+                membership.clone(),
+                catch_up_evaluator,
+                buffer.clone(),
+                status.clone(),
+            );
+            if cursors[index] < claimed {
+                feed.start_detached(cursors[index]);
+            }
+            let halt = SinkShutdown {
+                sink: index,
+                progress: progress.clone(),
+                drain: self.shared.drain.subscribe(),
+                end: end.clone(),
+            };
+            let delivery = self.delivery(index, halt.clone());
+            let writer = self.writer((tasks, report), delivery, cursors[index]);
+            let (probes, sink) = (probes.clone(), sink.clone());
+            let recovery = self.shared.recovery.clone();
+            self.start(tasks, "delivery", report, async move {
+                let is_ready = async {
+                    recovery.wait_until_indexed().await;
+                    probes.sink(index, &sink.id, &*sink.factory).await
+                };
+                let is_ready = tokio::select! {
+                    biased;
+                    is_ready = is_ready => is_ready,
+                    () = halt.idle() => false,
+                };
+                if is_ready {
+                    panics::supervise(&format!("sink `{}`", sink.id), writer.run(feed)).await?;
+                }
+                // If the sink was stopped before it started, its messages stay in the buffer.
+                Ok(())
+            });
+        }
+        let dispatcher = Dispatcher {
+            reader: ChunkPrefetcher::new(
+                buffer.reader(claimed),
+                self.shared.versions.clone(),
+                self.evaluator.crash_watch.clone(),
+            ),
+            evaluator: ChunkEvaluator::new(self.evaluator.clone(), true),
+            membership,
+            queues,
+            status: status.clone(),
+        };
+        self.start(tasks, "dispatcher", report, dispatcher.run(end));
+    }
+
+    /// Starts the sink's lane writers, if it has lanes. Returns the router that feeds them, or else
+    /// the single writer.
+    fn writer(
+        &self,
+        (tasks, report): (&TaskGroup, &mpsc::Sender<(&'static str, StopReason)>),
+        delivery: SinkDelivery,
+        cursor: u64,
+    ) -> FeedConsumer {
+        let Some(lane_plan) = self.shared.plan.lanes(delivery.id()) else {
+            return FeedConsumer::Single(Box::new(delivery));
+        };
+        let sink = format!("sink `{}`", delivery.id());
+        let (divider, writers) = delivery.into_lanes(lane_plan, cursor);
+        for writer in writers {
+            let sink = sink.clone();
+            self.start(tasks, "lane", report, async move {
+                panics::supervise(&sink, writer.run()).await
+            });
+        }
+        FeedConsumer::Lanes(Box::new(divider))
+    }
+
+    /// Creates the delivery for a sink.
+    fn delivery(&self, index: usize, halt: SinkShutdown) -> SinkDelivery {
+        let PipelineShared {
+            plan,
+            progress,
+            status,
+            buffer,
+            ..
+        } = &*self.shared;
+        let mut sink = plan.sinks[index].clone();
+        if let Some(operator) = self
+            .operators
+            .iter()
+            .find(|operator| operator.index() == index)
+        {
+            sink.factory = Arc::new(operator.clone());
+        }
+        SinkDelivery::new(delivery::DeliverySetup {
+            index,
+            ignores_table_events: plan.ignores_table_events(&sink.id),
+            rate_limit: plan.rate_limit(&sink.id),
+            context: SinkContext {
+                workflow: plan.id.clone(),
+                sink: sink.id.clone(),
+                stream: buffer.stream().clone(),
+                epoch: self.shared.epoch,
+                tenure: if self.is_draining_orphan() {
+                    Right::Drain
+                } else {
+                    Right::Owner
+                },
+            },
+            plan: sink,
+            host: self.host.clone(),
+            source: plan.source.id.clone(),
+            progress: progress.clone(),
+            buffer: buffer.clone(),
+            dead_letters: self.shared.dead_letters.clone(),
+            recovery: self.shared.recovery.clone(),
+            status: status.clone(),
+            metrics: self.options.metrics.clone(),
+            covers: self
+                .source
+                .clone()
+                .filter(|_| plan.acknowledge == AcknowledgmentLevel::Delivered),
+            halt,
+            flow: self.shared.flows[index].clone(),
+            crash_watch: self.evaluator.crash_watch.clone(),
+        })
+    }
+
+    /// Returns whether this run drains an orphaned buffer.
+    fn is_draining_orphan(&self) -> bool {
+        self.shared.scope != self.shared.plan.id
+    }
+}
+
+/// Returns the sequence numbers of the next message and the next dead letter.
+fn next_seqs(buffer: &WorkflowBuffer, dead_letters: Option<&DeadLetterQueue>) -> (u64, u64) {
+    let next_dead_letter = dead_letters.map(|dead_letters| dead_letters.bounds().1);
+    (buffer.bounds().1, next_dead_letter.unwrap_or_default())
+}
+
+fn init_metrics(
+    versions: &GraphVersions,
+    (plan, progress): (&WorkflowPlan, &DeliveryProgress),
+    metrics: &EngineMetrics,
+) {
+    let source = [&*plan.id, &*plan.source.id];
+    progress.count_successes(metrics.processed.with_label_values(&source));
+    if let Some(current) = versions.current() {
+        metrics.init_workflow(plan, &current.graph);
+    }
+}
+
+fn flows(plan: &WorkflowPlan) -> Vec<Arc<FlowControl>> {
+    let sinks = plan.sinks.iter();
+    let flows = sinks.map(|sink| Arc::new(FlowControl::new(&sink.delivery)));
+    flows.collect()
+}
+
+/// Creates a runner for each stateful operator of the current graph.
+fn operator_runners(
+    shared: &PipelineShared,
+    log: Option<&DataLog>,
+    metrics: &EngineMetrics,
+) -> Result<Vec<OperatorRunner>, StartError> {
+    let current = shared.versions.current();
+    let steps = current.map_or_else(Vec::new, |current| current.graph.stateful_operators());
+    if steps.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (WorkflowBuffer::File(buffer), Some(log), Some(dead_letters)) =
+        (&shared.buffer, log, &shared.dead_letters)
+    else {
+        return Err(StartError::NoLog);
+    };
+    let operators = steps.into_iter().map(|(index, step)| {
+        let operator = OperatorRunner::new(state::OperatorSetup {
+            operator: step,
+            index,
+            workflow: shared.plan.id.clone(),
+            scope: shared.scope.clone(),
+            log: log.clone(),
+            buffer: buffer.clone(),
+            dead_letters: dead_letters.clone(),
+            progress: shared.progress.clone(),
+            status: shared.status.clone(),
+            metrics: metrics.clone(),
+        });
+        operator.map_err(StartError::Log)
+    });
+    operators.collect()
+}
+
+/// Returns the context shared by all graph evaluators.
+fn evaluator(
+    shared: &PipelineShared,
+    only_replays: bool,
+    (compute, registration): (Arc<ComputePool>, Option<&CrashRegistration>),
+    metrics: &EngineMetrics,
+) -> EvaluatorContext {
+    let plan = &shared.plan;
+    EvaluatorContext {
+        versions: shared.versions.clone(),
+        only_replays,
+        transactions: TransactionalSources::from_plan(plan),
+        sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
+        dead_letters: shared.dead_letters.clone(),
+        status: shared.status.clone(),
+        metrics: metrics.clone(),
+        workflow: plan.id.clone(),
+        source: plan.source.id.clone(),
+        taps: shared.taps.clone(),
+        progress: shared.progress.clone(),
+        compute,
+        crash_watch: registration.and_then(|own| own.watch(&plan.id, &shared.buffer)),
+    }
+}

@@ -1,0 +1,287 @@
+//! Automatic replay of dead letters: at workflow start, after an outage, and once earlier dead
+//! letters with the same key are resolved.
+
+use std::{sync::Arc, time::Duration};
+
+use hermod_sdk::{ErrorKind, ErrorPolicy};
+use hermod_wal::AppendError;
+use tokio::time::Instant;
+
+use super::Workflow;
+use crate::{
+    dead_letter::{
+        APPROVAL, DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, QUARANTINED,
+        QUARANTINED_REPLAY, coordinator::RecoveredSinks, sink_sync::DeadLetterSinkSync,
+    },
+    plan::WorkflowPlan,
+    primitives::{backoff::Backoff, stop::StopReason},
+    storage::log::LogError,
+};
+
+/// Number of dead letters to read, or replay in one write, at a time.
+const CHUNK: usize = 256;
+
+/// Interval between checks for dead letters that are no longer blocked.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Backoff between probes of a sink whose retries were exhausted.
+const ASK: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL_MAX: Duration = Duration::from_mins(1);
+
+/// Minimum interval before the end of an outage also replays dead letters that a sink rejected.
+const REJECTED_RETRY_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The workflow component that replays dead letters automatically.
+pub(crate) struct AutoReplayer {
+    workflow: Workflow,
+    dead_letters: DeadLetterQueue,
+    dead_letter_sink: Option<Arc<DeadLetterSinkSync>>,
+}
+
+impl AutoReplayer {
+    /// Returns `None` unless automatic replay is enabled for the workflow.
+    pub(crate) fn new(
+        workflow: Workflow,
+        dead_letter_sink: Option<Arc<DeadLetterSinkSync>>,
+    ) -> Option<Self> {
+        let dead_letters = workflow.dead_letters()?;
+        workflow.recovery().is_enabled().then_some(Self {
+            workflow,
+            dead_letters,
+            dead_letter_sink,
+        })
+    }
+
+    fn plan(&self) -> &WorkflowPlan {
+        self.workflow.plan()
+    }
+
+    /// Runs until the future is dropped.
+    pub(crate) async fn run(self) -> Result<(), StopReason> {
+        let recovery = self.workflow.recovery();
+        let sinks = self.plan().sinks.iter();
+        let orders = sinks.map(|sink| (sink.id.clone(), sink.factory.terms().order));
+        self.dead_letters
+            .key_queues()
+            .start(self.workflow.epoch(), orders);
+        let is_prioritized = self.plan().prioritizes_dead_letters();
+        if let Some(dead_letter_sink) = self.dead_letter_sink.as_ref().filter(|_| is_prioritized) {
+            dead_letter_sink.take_over().await?;
+        }
+        let (mut from, end) = self.dead_letters.bounds();
+        while let Some(dead_letters) = self.next_replayable(&mut from, end)? {
+            self.dead_letters.key_queues().load(&dead_letters);
+            tokio::task::yield_now().await;
+        }
+        recovery.mark_indexed();
+        // An outage may have ended while the workflow was not running.
+        let count = self
+            .replay_matching(end, |dead_letter| {
+                is_prioritized || is_caused_by_outage(dead_letter)
+            })
+            .await?;
+        if is_prioritized || count > 0 {
+            tracing::info!(workflow = %self.plan().id, count, "replayed dead letters ahead of new messages");
+        }
+        recovery.mark_startup_replayed();
+        let mut rejected_retried_at = Instant::now();
+        let mut backoff = Backoff::new(ASK, PROBE_INTERVAL_MAX);
+        let mut probe_at = Instant::now() + backoff.next_delay();
+        loop {
+            tokio::select! {
+                () = recovery.wait_for_recovery() => {
+                    let all = is_prioritized && rejected_retried_at.elapsed() >= REJECTED_RETRY_INTERVAL;
+                    if all {
+                        rejected_retried_at = Instant::now();
+                    }
+                    self.after_outages(all).await?;
+                }
+                () = tokio::time::sleep(POLL_INTERVAL) => self.release().await?,
+            }
+            if recovery.exhausted_sinks().is_empty() {
+                backoff.reset();
+                probe_at = Instant::now() + backoff.next_delay();
+            } else if Instant::now() >= probe_at {
+                self.probe_sinks().await;
+                probe_at = Instant::now() + backoff.next_delay();
+            }
+        }
+    }
+
+    /// Replays the dead letters of recovered sinks: those caused by the outage, or all of them if
+    /// `all` is set.
+    async fn after_outages(&self, all: bool) -> Result<(), StopReason> {
+        let RecoveredSinks {
+            sinks,
+            has_dead_letters,
+        } = self.workflow.recovery().take_recovered();
+        if !all && !has_dead_letters {
+            return Ok(());
+        }
+        let (_, end) = self.dead_letters.bounds();
+        let count = self.replay_matching(end, |dead_letter| {
+            let has_recovered = dead_letter.sinks.iter().any(|sink| sinks.contains(sink));
+            has_recovered && (all || is_caused_by_outage(dead_letter))
+        });
+        let count = count.await?;
+        if count > 0 {
+            tracing::info!(workflow = %self.plan().id, count, "outage ended; replayed its dead letters");
+        }
+        Ok(())
+    }
+
+    /// Probes sinks whose retries were exhausted. If all new messages are blocked behind dead
+    /// letters, no write would reveal that a sink has recovered.
+    async fn probe_sinks(&self) {
+        let recovery = self.workflow.recovery();
+        let unreachable = recovery.exhausted_sinks();
+        for sink in self
+            .plan()
+            .sinks
+            .iter()
+            .filter(|sink| unreachable.contains(&sink.id))
+        {
+            let result = tokio::time::timeout(PROBE_INTERVAL_MAX, sink.factory.probe()).await;
+            if matches!(result, Ok(Ok(()))) {
+                recovery.record_recovered(&sink.id);
+            }
+        }
+    }
+
+    /// Replays dead letters that were blocked behind others with the same key.
+    async fn release(&self) -> Result<(), StopReason> {
+        if self.dead_letters.key_queues().is_idle() {
+            return Ok(());
+        }
+        let status = self.workflow.status();
+        let passed = |id: &str| {
+            let mut sinks = status.sinks.iter();
+            sinks
+                .find(|sink| *sink.id == *id)
+                .map_or(0, |sink| sink.next)
+        };
+        let released = self.dead_letters.key_queues().release(passed);
+        for seqs in released.chunks(CHUNK) {
+            self.replay(seqs.to_vec()).await?;
+        }
+        Ok(())
+    }
+
+    /// Replays the matching open dead letters below `end` and returns their count. Those that fail
+    /// again are appended after `end`.
+    async fn replay_matching(
+        &self,
+        end: u64,
+        filter: impl Fn(&DeadLetter) -> bool,
+    ) -> Result<u64, StopReason> {
+        let (mut from, _) = self.dead_letters.bounds();
+        let mut count = 0;
+        while let Some(mut dead_letters) = self.next_replayable(&mut from, end)? {
+            dead_letters.retain(&filter);
+            dead_letters.sort_by_key(|dead_letter| (dead_letter.first_ms(), dead_letter.seq));
+            let seqs = dead_letters
+                .iter()
+                .map(|dead_letter| dead_letter.seq)
+                .collect();
+            count += self.replay(seqs).await?;
+        }
+        Ok(count)
+    }
+
+    /// Returns the next replayable open dead letters in `from..end` that still have a sink, or
+    /// `None` at the end.
+    fn next_replayable(
+        &self,
+        from: &mut u64,
+        end: u64,
+    ) -> Result<Option<Vec<DeadLetter>>, StopReason> {
+        let has_sink = |dead_letter: &DeadLetter| {
+            let mut sinks = self.plan().sinks.iter();
+            sinks.any(|sink| dead_letter.sinks.contains(&sink.id))
+        };
+        while *from < end {
+            let mut dead_letters = match self.dead_letters.list(*from, CHUNK) {
+                Ok(dead_letters) => dead_letters,
+                Err(DeadLetterError::Damaged { seq, reason }) => {
+                    tracing::error!(workflow = %self.plan().id, seq, reason, "cannot read a dead letter");
+                    *from = seq.max(*from) + 1;
+                    continue;
+                }
+                Err(error) => return Err(StopReason::failed(error.to_string())),
+            };
+            let Some(last) = dead_letters.last() else {
+                break;
+            };
+            *from = last.seq + 1;
+            dead_letters.retain(|dead_letter| {
+                let is_open = dead_letter.seq < end && dead_letter.state == DeadLetterState::Open;
+                // I13: a quarantined message would crash the process again.
+                let is_held =
+                    [APPROVAL, QUARANTINED, QUARANTINED_REPLAY].contains(&&*dead_letter.kind);
+                is_open && !is_held && !dead_letter.is_lost() && has_sink(dead_letter)
+            });
+            if !dead_letters.is_empty() {
+                return Ok(Some(dead_letters));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Replays dead letters, splitting them if they do not fit into one write.
+    async fn replay(&self, seqs: Vec<u64>) -> Result<u64, StopReason> {
+        let (mut count, mut parts) = (0, vec![seqs]);
+        while let Some(mut part) = parts.pop() {
+            match self.replay_batch(&mut part).await? {
+                Some(replayed) => count += replayed,
+                None if part.len() > 1 => {
+                    let second = part.split_off(part.len() / 2);
+                    parts.push(second);
+                    parts.push(part);
+                }
+                None => tracing::error!(
+                    workflow = %self.plan().id, letters = ?part,
+                    "a dead letter is too large to replay; edit or discard it"
+                ),
+            }
+        }
+        Ok(count)
+    }
+
+    /// Replays dead letters in one write, skipping any that users have closed in the meantime, and
+    /// waits while the log is full (I8). Returns `None` if they do not fit into one write.
+    async fn replay_batch(&self, seqs: &mut Vec<u64>) -> Result<Option<u64>, StopReason> {
+        let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
+        while !seqs.is_empty() {
+            match self.workflow.replay(seqs).await {
+                Ok(count) => return Ok(Some(count)),
+                Err(DeadLetterError::Log(LogError::Failed(AppendError::TooLarge { .. }))) => {
+                    return Ok(None);
+                }
+                Err(
+                    DeadLetterError::Closed { seq }
+                    | DeadLetterError::Missing { seq, .. }
+                    | DeadLetterError::Lost { seq }
+                    | DeadLetterError::NoSink { seq, .. }
+                    | DeadLetterError::Damaged { seq, .. },
+                ) => seqs.retain(|other| *other != seq),
+                Err(DeadLetterError::Log(LogError::Full(error))) => {
+                    tracing::warn!(workflow = %self.plan().id, %error, "the log is full; waiting to replay dead letters");
+                    tokio::time::sleep(backoff.next_delay()).await;
+                }
+                Err(DeadLetterError::NeedsRunning { .. }) => break,
+                Err(error @ DeadLetterError::Log(_)) => {
+                    return Err(StopReason::failed(error.to_string()));
+                }
+            }
+        }
+        Ok(Some(0))
+    }
+}
+
+/// Returns whether a dead letter was caused only by an unreachable sink.
+fn is_caused_by_outage(dead_letter: &DeadLetter) -> bool {
+    let mut pauses = ErrorKind::ALL
+        .iter()
+        .filter(|kind| kind.policy() == ErrorPolicy::Pause);
+    pauses.any(|kind| *dead_letter.kind == *kind.name())
+}

@@ -1,0 +1,119 @@
+//! Sets up the source reader of a workflow.
+
+use std::sync::Arc;
+
+use hermod_sdk::{DeliveryGuarantee, SourceContext, SourceFactory};
+use tokio::sync::{mpsc, oneshot};
+
+use super::{Pipeline, PipelineShared};
+use crate::{
+    delivery::probes::StartupProbes,
+    ingest::{
+        oversized::OversizedMessageHandler,
+        source_reader::{self, SourceReader, SourceReportTimer},
+        stamp::IngestStamper,
+    },
+    plan::AcknowledgmentLevel,
+    primitives::{panics, stop::StopReason, tasks::TaskGroup},
+    storage::keys,
+};
+
+impl Pipeline {
+    /// Creates the handler for messages that are too large for the log.
+    fn oversized(&self) -> OversizedMessageHandler {
+        let PipelineShared {
+            plan,
+            status,
+            dead_letters,
+            ..
+        } = &*self.shared;
+        OversizedMessageHandler {
+            dead_letters: dead_letters.clone().filter(|_| !plan.stops_at_oversized()),
+            sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
+            status: status.clone(),
+            metrics: self.options.metrics.clone(),
+            workflow: plan.id.clone(),
+            source: plan.source.id.clone(),
+            latest_warning: None,
+        }
+    }
+
+    pub(super) fn start_source_reader(
+        &self,
+        tasks: &TaskGroup,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
+        probes: StartupProbes,
+        factory: Arc<dyn SourceFactory>,
+    ) -> oneshot::Receiver<source_reader::SourceReaderOutcome> {
+        let PipelineShared {
+            plan,
+            status,
+            buffer,
+            ..
+        } = &*self.shared;
+        let generation = self
+            .position
+            .as_ref()
+            .map_or(self.generation, hermod_sdk::Position::generation);
+        let transactions = factory.terms().transactions;
+        let (id, probe_target) = (plan.source.id.clone(), factory.clone());
+        let reader = SourceReader {
+            factory,
+            context: SourceContext {
+                workflow: plan.id.clone(),
+                source: plan.source.id.clone(),
+                generation,
+            },
+            level: plan.acknowledge,
+            // Transactions are written whole, up to a position that the source marks.
+            marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
+                && !transactions
+                && plan
+                    .sinks
+                    .iter()
+                    .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
+            buffer: buffer.clone(),
+            log: self.log.clone(),
+            position_key: keys::position(&plan.id, &plan.source.id),
+            position: self.position.clone(),
+            checkpoint: self.checkpoint.clone(),
+            safe: self.checkpoint.safe.subscribe(),
+            commands: self.shared.source_control.take_receiver(),
+            control: self.shared.source_control.clone(),
+            oversized: self.oversized(),
+            status: status.clone(),
+            metrics: self.options.metrics.clone(),
+            stamp: IngestStamper::new(
+                &plan.id,
+                &self.options.metrics,
+                self.options.idempotency_required,
+            ),
+            stop: self.stop_reading.clone(),
+            transactions,
+            is_in_transaction: transactions,
+            report_timer: SourceReportTimer::new(),
+            position_tracker: self.position_tracker.clone(),
+            sink_compares_positions: plan
+                .sinks
+                .iter()
+                .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
+        };
+        let (done, ended) = oneshot::channel();
+        let (recovery, stop) = (self.shared.recovery.clone(), self.stop_reading.clone());
+        self.start(tasks, "source reader", report, async move {
+            let is_ready = tokio::select! {
+                () = recovery.wait_for_startup_replay() => true,
+                () = stop.cancelled() => false,
+            };
+            let result = if is_ready && probes.source(&id, &*probe_target).await {
+                panics::supervise(&format!("source `{id}`"), reader.run()).await?
+            } else {
+                source_reader::SourceReaderOutcome::default()
+            };
+            // The receiver is dropped only if the workflow has failed.
+            drop(done.send(result));
+            Ok(())
+        });
+        ended
+    }
+}

@@ -1,0 +1,350 @@
+//! A handle to a running workflow.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use hermod_sdk::{ConnectorError, SourceCommand, SourceReport, Text};
+use tokio::time::Instant;
+
+use super::{
+    PipelineShared,
+    outcome::{DrainOutcome, WorkflowOutcome},
+};
+use crate::{
+    buffer::{RingBuffer, WorkflowBuffer},
+    dead_letter::{
+        DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState,
+        coordinator::ReplayCoordinator, ensure_sinks_exist,
+    },
+    delivery::FlowControl,
+    ingest::ingress::Ingress,
+    observe::{
+        counters::GraphCounts,
+        flow::SinkFlow,
+        status::{SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus},
+        tap::{LiveTap, TapError},
+    },
+    plan::WorkflowPlan,
+};
+
+/// A handle to a running workflow.
+#[derive(Clone)]
+pub struct Workflow {
+    shared: Arc<PipelineShared>,
+}
+
+impl Workflow {
+    pub(crate) fn new(shared: Arc<PipelineShared>) -> Self {
+        Self { shared }
+    }
+
+    pub(crate) fn recovery(&self) -> &ReplayCoordinator {
+        &self.shared.recovery
+    }
+
+    /// Returns the workflow's state.
+    pub fn state(&self) -> WorkflowRunState {
+        self.shared.status.state()
+    }
+
+    /// Returns the next message and dead-letter sequence numbers as of the start of this run.
+    pub(crate) fn start_seqs(&self) -> (u64, u64) {
+        self.shared.start_seqs
+    }
+
+    /// Returns the sequence number of the next message.
+    pub(crate) fn next_seq(&self) -> u64 {
+        self.shared.buffer.bounds().1
+    }
+
+    /// Returns the number of active live taps.
+    pub(crate) fn taps(&self) -> usize {
+        self.shared.taps.count()
+    }
+
+    /// Returns the workflow ID.
+    pub fn id(&self) -> &Text {
+        &self.shared.plan.id
+    }
+
+    /// Returns the running plan.
+    pub fn plan(&self) -> &WorkflowPlan {
+        &self.shared.plan
+    }
+
+    /// Returns the buffer's scope in the log: the workflow ID, unless an orphaned buffer is being
+    /// drained.
+    pub fn scope(&self) -> &Text {
+        &self.shared.scope
+    }
+
+    /// Returns the workflow's current status.
+    pub fn status(&self) -> WorkflowRunStatus {
+        let PipelineShared {
+            plan,
+            buffer,
+            progress,
+            status: board,
+            dead_letters,
+            epoch,
+            ingresses,
+            ..
+        } = &*self.shared;
+        for ingress in ingresses {
+            ingress.refresh_backpressure();
+        }
+        let (_, next) = buffer.bounds();
+        let cursors = progress.cursors();
+        let sink = |(index, cursor): (usize, &u64)| {
+            let mut status = SinkStatus {
+                id: plan.sinks[index].id.clone(),
+                kind: plan.sinks[index].kind,
+                next: *cursor,
+                backlog: next.saturating_sub(*cursor),
+                ..SinkStatus::default()
+            };
+            board.fill_sink_status(index, &mut status);
+            status
+        };
+        WorkflowRunStatus {
+            id: plan.id.clone(),
+            name: plan.name.clone(),
+            state: board.state(),
+            reason: board.reason(),
+            epoch: *epoch,
+            buffered: next.saturating_sub(progress.low().next),
+            next,
+            source: SourceStatus {
+                id: plan.source.id.clone(),
+                kind: plan.source.kind,
+                newest_ms: buffer.newest_ms(),
+                trouble: board.source_error(),
+            },
+            sinks: cursors.iter().enumerate().map(sink).collect(),
+            dead_letters: dead_letters.as_ref().map(DeadLetterQueue::count),
+        }
+    }
+
+    /// Returns the number of messages delivered to each sink in this run, in status order. A sink's
+    /// `next` differs, because it also advances past dead letters and messages not routed to the
+    /// sink.
+    pub fn delivered(&self) -> Vec<u64> {
+        self.shared.status.delivered()
+    }
+
+    /// Returns each sink's current flow control state, in status order.
+    pub fn flows(&self) -> Vec<SinkFlow> {
+        let flows = self.shared.flows.iter();
+        flows.map(|flow| flow.snapshot()).collect()
+    }
+
+    /// Pauses the given sinks and resumes all others. Messages for a paused sink stay in the
+    /// buffer.
+    pub fn pause_sinks(&self, paused: &BTreeSet<String>) {
+        for (sink, flow) in self.shared.plan.sinks.iter().zip(&self.shared.flows) {
+            flow.set_paused(paused.contains(&*sink.id));
+        }
+    }
+
+    fn find_flow(&self, sink: &str) -> Option<&FlowControl> {
+        let mut sinks = self.shared.plan.sinks.iter().zip(&self.shared.flows);
+        let (_, flow) = sinks.find(|(plan, _)| *plan.id == *sink)?;
+        Some(flow)
+    }
+
+    /// Retries an unreachable sink immediately. Returns whether the sink exists.
+    pub fn try_sink(&self, sink: &str) -> bool {
+        let flow = self.find_flow(sink);
+        flow.inspect(|flow| flow.retry_now()).is_some()
+    }
+
+    /// Skips a sink's messages below `until` without delivering them. Returns whether the sink
+    /// exists.
+    pub fn skip_sink(&self, sink: &str, until: u64) -> bool {
+        let (_, end) = self.shared.buffer.bounds();
+        let flow = self.find_flow(sink);
+        flow.inspect(|flow| flow.skip(until.min(end))).is_some()
+    }
+
+    /// Returns the epoch of this run. Each run has its own.
+    pub fn epoch(&self) -> u64 {
+        self.shared.epoch
+    }
+
+    /// Returns the step and edge counters for this run.
+    pub fn counts(&self) -> GraphCounts {
+        let mut counts = self.shared.versions.counts();
+        let Some(current) = self.shared.versions.current() else {
+            return counts;
+        };
+        for (node, count) in current.graph.steps().iter().zip(&mut counts.nodes) {
+            if let Some(sink) = node.sink {
+                (count.errors, count.last_error) = self.shared.status.errors(sink);
+            }
+        }
+        counts
+    }
+
+    /// Opens a live tap on an edge, optionally limited to messages whose ID, key or payload
+    /// contains a string.
+    ///
+    /// The workflow never waits for a tap: messages that the tap cannot keep up with are only
+    /// counted.
+    ///
+    /// # Errors
+    /// See [`TapError`].
+    pub fn tap(&self, edge: &str, contains: Option<&str>) -> Result<LiveTap, TapError> {
+        let PipelineShared {
+            versions,
+            taps,
+            ended,
+            ..
+        } = &*self.shared;
+        if ended.is_cancelled() {
+            return Err(TapError::Ended);
+        }
+        let current = versions.current();
+        let edge_exists =
+            current.is_some_and(|current| current.graph.edges().iter().any(|id| **id == *edge));
+        if !edge_exists {
+            return Err(TapError::NoEdge);
+        }
+        taps.open(edge, contains)
+    }
+
+    /// Returns the source's latest report.
+    pub fn source_report(&self) -> SourceReport {
+        self.shared.source_control.report()
+    }
+
+    /// Sends a command to the source and returns once the source has started on it.
+    ///
+    /// # Errors
+    /// Fails if the source rejects the command or is not running.
+    pub async fn ask_source(&self, command: SourceCommand) -> Result<(), ConnectorError> {
+        self.shared.source_control.send_command(command).await
+    }
+
+    /// Returns the ingress of the first push source, if there is one.
+    pub fn ingress(&self) -> Option<Ingress> {
+        self.shared.ingresses.first().cloned()
+    }
+
+    /// Returns one ingress for each push source.
+    pub fn ingresses(&self) -> &[Ingress] {
+        &self.shared.ingresses
+    }
+
+    /// Waits until the workflow has ended.
+    pub async fn ended(&self) -> WorkflowOutcome {
+        self.shared.ended.cancelled().await;
+        match self.shared.status.state() {
+            WorkflowRunState::Completed => WorkflowOutcome::Completed,
+            WorkflowRunState::Failed => WorkflowOutcome::Failed {
+                error: self.shared.status.reason().unwrap_or_default(),
+            },
+            _ => WorkflowOutcome::Stopped,
+        }
+    }
+
+    /// Stops the workflow gracefully: stops ingest, delivers what the sinks accept within
+    /// `deadline`, then stores cursors, acknowledges the source and closes connections.
+    pub async fn drain(&self, deadline: Duration) -> DrainOutcome {
+        self.shared
+            .drain
+            .send_replace(Some(Instant::now() + deadline));
+        self.shared.ended.cancelled().await;
+        let (_, end) = self.shared.buffer.bounds();
+        DrainOutcome {
+            undelivered: end.saturating_sub(self.shared.progress.low().next),
+        }
+    }
+
+    /// Stops the workflow immediately. No acknowledged message is lost, but some may be delivered
+    /// twice.
+    pub fn abort(&self) {
+        self.shared.abort.cancel();
+    }
+
+    /// Returns the workflow's dead-letter queue, if the engine has a log.
+    pub fn dead_letters(&self) -> Option<DeadLetterQueue> {
+        self.shared.dead_letters.clone()
+    }
+
+    /// Replays dead letters into the workflow as new messages and returns their count.
+    ///
+    /// With a file buffer, the message and its mark are written atomically. With a ring, the mark
+    /// is written after the sinks have settled the message, so a crash in between replays it again.
+    ///
+    /// # Errors
+    /// Returns [`DeadLetterError`], in which case nothing is replayed.
+    pub async fn replay(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
+        let overrides: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
+        self.replay_saying(&overrides).await
+    }
+
+    /// Like [`Self::replay`], but replays one dead letter with a new payload.
+    ///
+    /// # Errors
+    /// See [`Self::replay`].
+    pub async fn replay_as(&self, seq: u64, payload: Bytes) -> Result<u64, DeadLetterError> {
+        self.replay_saying(&[(seq, Some(payload))]).await
+    }
+
+    /// Like [`Self::replay`], but replaces each payload for which a new one is given.
+    ///
+    /// # Errors
+    /// See [`Self::replay`].
+    pub async fn replay_saying(
+        &self,
+        overrides: &[(u64, Option<Bytes>)],
+    ) -> Result<u64, DeadLetterError> {
+        let PipelineShared {
+            dead_letters,
+            buffer,
+            plan,
+            ..
+        } = &*self.shared;
+        let Some(dead_letters) = dead_letters else {
+            return Err(DeadLetterError::NeedsRunning {
+                workflow: plan.id.to_string(),
+            });
+        };
+        let _guard = dead_letters.lock_updates().await;
+        let letters = dead_letters.replayable_with_payloads(overrides)?;
+        ensure_sinks_exist(&letters, |id| plan.sinks.iter().any(|sink| *sink.id == *id))?;
+        match buffer {
+            WorkflowBuffer::File(_) => {
+                let replay_buffer = dead_letters.active_buffer()?;
+                dead_letters.replay_into(&replay_buffer, &letters).await?;
+            }
+            WorkflowBuffer::Ring(ring) => {
+                for letter in &letters {
+                    self.replay_through_ring(ring, dead_letters, letter).await?;
+                }
+            }
+        }
+        Ok(letters.len() as u64)
+    }
+
+    /// Pushes a dead letter into a ring and marks it as replayed once every sink has settled it.
+    async fn replay_through_ring(
+        &self,
+        ring: &RingBuffer,
+        dead_letters: &DeadLetterQueue,
+        letter: &DeadLetter,
+    ) -> Result<(), DeadLetterError> {
+        let (message, replay) = letter.to_replay();
+        let next = ring.push(vec![message], Some(&replay)).await;
+        dead_letters.key_queues().on_replayed(letter, next - 1);
+        tokio::select! {
+            () = self.shared.progress.passed(next) => {}
+            () = self.shared.ended.cancelled() => {
+                let workflow = self.shared.plan.id.to_string();
+                return Err(DeadLetterError::NeedsRunning { workflow });
+            }
+        }
+        let letter = std::slice::from_ref(letter);
+        Ok(dead_letters.mark(letter, DeadLetterState::Replayed).await?)
+    }
+}

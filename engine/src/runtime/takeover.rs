@@ -1,0 +1,571 @@
+//! Takes over a workflow: records its epoch, buffer, cursors and graph versions in one atomic
+//! write.
+
+mod restored_state;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use hermod_sdk::{Position, Text};
+use hermod_wal::{Batch, Log};
+
+use crate::{
+    buffer::{
+        FileBuffer, RingBuffer, RingLimits, WorkflowBuffer,
+        orphaned::{self, FencedBufferOutcome},
+        ownership::{PositionReplica, WorkflowOwnership},
+        sink_watermark,
+    },
+    delivery::dispatcher::GraphVersions,
+    graph::{CompiledGraph, GraphTarget},
+    plan::{BufferPlan, GraphDocument, WorkflowPlan},
+    storage::{cursor::StoredCursor, epoch, keys, log::DataLog, row_schemas, source_position},
+};
+use restored_state::RestoredOperatorState;
+
+/// Reason why a workflow cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// A sink was removed from the workflow while it still had a backlog.
+    #[error(
+        "sink `{sink}` was removed from the workflow but still has a backlog of {backlog} \
+         messages; restore the sink, or discard its backlog explicitly by name"
+    )]
+    RemovedSink {
+        /// ID of the sink.
+        sink: String,
+        /// Number of messages waiting for the sink.
+        backlog: u64,
+    },
+    /// A file buffer or level `durable` needs a log, but the engine has none.
+    #[error(
+        "the workflow needs a write-ahead log for its file buffer, but the engine was created without one"
+    )]
+    NoLog,
+    /// The workflow's data in the log is unusable.
+    #[error("write-ahead log entry `{name}` {reason}")]
+    Corrupt {
+        /// Name of the stream or register.
+        name: String,
+        /// Description of the problem.
+        reason: String,
+    },
+    /// The workflow is already running.
+    #[error("workflow `{workflow}` is already running")]
+    Running {
+        /// ID of the workflow.
+        workflow: Text,
+    },
+    /// The log has an equal or higher epoch, so a newer owner has run here (I5).
+    #[error("epoch {epoch} is stale: the write-ahead log already has epoch {latest}")]
+    Stale {
+        /// Epoch of the lease.
+        epoch: u64,
+        /// Last epoch in the log.
+        latest: u64,
+    },
+    /// The graph does not compile for the sinks of the plan.
+    #[error("the workflow graph is invalid: {0}")]
+    Graph(hermod_sdk::ConfigProblems),
+    /// The takeover could not be written to the log.
+    #[error(transparent)]
+    Log(#[from] crate::storage::log::LogError),
+    /// A push source cannot be opened.
+    #[error("cannot open the source: {0}")]
+    Source(hermod_sdk::ConnectorError),
+}
+
+/// The state that an owner acquires when it takes over a workflow.
+pub(crate) struct WorkflowTakeover {
+    pub(crate) epoch: u64,
+    /// Scope of the buffer's data in the log: the workflow ID, or the name of an orphaned buffer.
+    pub(crate) scope: Text,
+    pub(crate) buffer: WorkflowBuffer,
+    pub(crate) cursors: Vec<u64>,
+    pub(crate) position: Option<Position>,
+    /// Generation to use for the source's positions until it has one.
+    pub(crate) generation: u64,
+    pub(crate) versions: GraphVersions,
+    /// Whether to deliver only the buffer's replayed dead letters, because the source still has
+    /// everything else.
+    pub(crate) only_replays: bool,
+    pub(crate) replica: Option<Arc<dyn PositionReplica>>,
+}
+
+impl WorkflowTakeover {
+    /// Returns whether this run only drains an orphaned buffer and ingests nothing.
+    pub(crate) fn is_draining_orphan(&self, plan: &WorkflowPlan) -> bool {
+        self.scope != plan.id
+    }
+}
+
+/// Takes over a workflow without a log, keeping everything in memory.
+pub(crate) fn in_memory(plan: &WorkflowPlan) -> Result<WorkflowTakeover, StartError> {
+    let BufferPlan::Ring { messages, bytes } = plan.buffer else {
+        return Err(StartError::NoLog);
+    };
+    let graph = compile(&plan.graph, plan).map_err(StartError::Graph)?;
+    let epoch = epoch::next(0);
+    Ok(WorkflowTakeover {
+        epoch,
+        scope: plan.id.clone(),
+        buffer: ring_buffer(RingLimits { messages, bytes }),
+        cursors: vec![0; plan.sinks.len()],
+        position: None,
+        generation: epoch,
+        versions: GraphVersions::new(vec![(0, Arc::new(graph))]),
+        only_replays: false,
+        replica: None,
+    })
+}
+
+/// Takes over a workflow that uses the log.
+///
+/// # Durability
+/// On return, the epoch, buffer, cursors and graph version are on disk, and any fenced buffer has
+/// been orphaned or discarded.
+pub(crate) async fn take_over(
+    log: &DataLog,
+    plan: &WorkflowPlan,
+    drop_removed: &[Text],
+    ownership: Option<&WorkflowOwnership>,
+) -> Result<WorkflowTakeover, StartError> {
+    let latest = epoch::latest(log.log(), &plan.id);
+    let epoch = ownership.map_or_else(|| epoch::next(latest), |ownership| ownership.epoch);
+    let is_fenced = ownership
+        .is_some_and(|owner| orphaned::is_fenced(log.log(), &plan.id, &owner.store, owner.since));
+    // I5: the epoch only increases, even if the store changes.
+    if epoch <= latest && !is_fenced {
+        return Err(StartError::Stale { epoch, latest });
+    }
+    let start = StartPosition::find(log.log(), plan, ownership, is_fenced)?;
+    let (buffer, fresh) = match plan.buffer {
+        BufferPlan::Ring { messages, bytes } => (ring_buffer(RingLimits { messages, bytes }), true),
+        BufferPlan::File { .. } => file_buffer(log, plan, epoch, is_fenced).await?,
+    };
+    let (_, end) = buffer.bounds();
+    let (cursors, removed) = if is_fenced {
+        (vec![end; plan.sinks.len()], Vec::new())
+    } else {
+        let stream = (buffer.stream(), end);
+        let removed = removed_sinks(log.log(), plan, &plan.id, stream, drop_removed)?;
+        (cursors(log.log(), plan, &plan.id, &buffer, end), removed)
+    };
+    let low = cursors.iter().copied().min().unwrap_or(end);
+    let versions = versions(log, plan, (&plan.id, is_fenced), &buffer, low)?;
+    let closed = sink_watermark::registers(log.log(), plan, &buffer, (epoch, end));
+    let savepoint = ownership.filter(|_| fresh);
+    let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
+    let restored = RestoredOperatorState::read(savepoint, log.log(), plan, (buffer.stream(), end))?;
+    let fenced_buffer = is_fenced.then(|| orphaned::classify(log.log(), &plan.id));
+    log.append(|| {
+        let mut batch = Batch::new();
+        if let Some(fenced_buffer) = &fenced_buffer {
+            orphaned::retire(log.log(), &plan.id, fenced_buffer, &mut batch);
+        }
+        record_owner(plan, (epoch, latest), ownership, &mut batch);
+        if let WorkflowBuffer::File(file) = &buffer {
+            // Retained messages still need their row schemas.
+            if low == end && (plan.retention().is_none() || file.bounds().0 == end) {
+                row_schemas::remove_all(log.log(), file.name(), &mut batch);
+            }
+            record_buffer(plan, file, (epoch, &cursors), &mut batch);
+        }
+        for name in &removed {
+            batch.unset(name);
+        }
+        for (name, end) in &closed {
+            batch.set(name, end);
+        }
+        start.record(&mut batch);
+        restored.record(&mut batch);
+        versions.record(&mut batch);
+        batch.reserved();
+        batch
+    })
+    .await?;
+    if let Some(fenced_buffer) = &fenced_buffer {
+        report(&plan.id, fenced_buffer);
+    }
+    tracing::debug!(workflow = %plan.id, epoch, fresh, end, low, "took over the workflow");
+    Ok(WorkflowTakeover {
+        epoch,
+        scope: plan.id.clone(),
+        buffer,
+        cursors,
+        position: start.position,
+        generation: ownership.map_or(epoch, |ownership| ownership.generation),
+        versions: versions.compiled,
+        only_replays: false,
+        replica: ownership.map(|ownership| ownership.replica.clone()),
+    })
+}
+
+/// Adds the new owner's epoch and store to `batch`.
+fn record_owner(
+    plan: &WorkflowPlan,
+    (epoch, latest): (u64, u64),
+    ownership: Option<&WorkflowOwnership>,
+    batch: &mut Batch,
+) {
+    batch.set(&keys::epoch(&plan.id), &epoch.to_le_bytes());
+    if latest == 0 {
+        batch.set(&keys::defaults(&plan.id), epoch::DEFAULTS);
+    }
+    if let Some(ownership) = ownership {
+        batch.set(&keys::store(&plan.id), ownership.store.as_bytes());
+    }
+}
+
+/// Adds the active buffer and each sink's cursor to `batch`.
+fn record_buffer(
+    plan: &WorkflowPlan,
+    file: &FileBuffer,
+    (epoch, cursors): (u64, &[u64]),
+    batch: &mut Batch,
+) {
+    batch.set(&keys::buffer(&plan.id), file.name().as_bytes());
+    batch.set(&keys::level(&plan.id), plan.acknowledge.as_str().as_bytes());
+    for (sink, next) in plan.sinks.iter().zip(cursors) {
+        let cursor = StoredCursor {
+            next: *next,
+            epoch,
+            stream: file.name().clone(),
+        };
+        batch.set(&keys::cursor(&plan.id, &sink.id), &cursor.to_bytes());
+    }
+}
+
+/// The position from which the source resumes.
+struct StartPosition {
+    position: Option<Position>,
+    key: String,
+    /// Obsolete registers of sources that used to be merged with this one.
+    obsolete_registers: Option<Vec<String>>,
+}
+
+impl StartPosition {
+    /// Uses the position in the local log, unless a later owner has fenced it.
+    fn find(
+        log: &Log,
+        plan: &WorkflowPlan,
+        ownership: Option<&WorkflowOwnership>,
+        is_fenced: bool,
+    ) -> Result<Self, StartError> {
+        let from_store = ownership.and_then(|ownership| ownership.position.clone());
+        let position = if is_fenced {
+            from_store
+        } else {
+            stored_position(log, plan)?.or(from_store)
+        };
+        let key = keys::position(&plan.id, &plan.source.id);
+        let sources = plan.graph.nodes.iter().filter(|node| node.kind == "source");
+        let all = position.as_ref().filter(|_| sources.count() < 2);
+        let unmerged =
+            all.and_then(|all| source_position::unmerge(log, &key, &plan.source.id, all));
+        Ok(match unmerged {
+            None => Self {
+                position,
+                key,
+                obsolete_registers: None,
+            },
+            Some((position, obsolete)) => Self {
+                position,
+                key,
+                obsolete_registers: Some(obsolete),
+            },
+        })
+    }
+
+    fn record(&self, batch: &mut Batch) {
+        let Some(obsolete) = &self.obsolete_registers else {
+            return;
+        };
+        for name in obsolete {
+            batch.unset(name);
+        }
+        if let Some(position) = &self.position {
+            source_position::put(batch, &self.key, position);
+        }
+    }
+}
+
+/// Takes over an orphaned buffer in order to drain it.
+pub(crate) async fn take_over_orphan(
+    log: &DataLog,
+    plan: &WorkflowPlan,
+    drop_removed: &[Text],
+    (scope, epoch): (&str, u64),
+) -> Result<WorkflowTakeover, StartError> {
+    let missing = || corrupt(&keys::buffer(scope), &"the buffer does not exist");
+    let (name, stream) = orphaned::stream_of(log.log(), scope).ok_or_else(missing)?;
+    let buffer = WorkflowBuffer::File(Arc::new(FileBuffer::new(log.clone(), name.into(), stream)));
+    let (_, end) = buffer.bounds();
+    // I3: the backlog of a removed sink is discarded only when it is named explicitly.
+    removed_sinks(log.log(), plan, scope, (buffer.stream(), end), drop_removed)?;
+    let cursors = cursors(log.log(), plan, scope, &buffer, end);
+    let low = cursors.iter().copied().min().unwrap_or(end);
+    let versions = versions(log, plan, (scope, false), &buffer, low)?;
+    log.append(|| {
+        let mut batch = Batch::new();
+        batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
+        batch.reserved();
+        batch
+    })
+    .await?;
+    Ok(WorkflowTakeover {
+        epoch,
+        scope: scope.into(),
+        buffer,
+        cursors,
+        position: None,
+        generation: epoch,
+        versions: versions.compiled,
+        only_replays: orphaned::is_level_delivered(log.log(), scope),
+        replica: None,
+    })
+}
+
+/// Logs what happened to a fenced buffer.
+pub(crate) fn report(workflow: &str, fenced_buffer: &FencedBufferOutcome) {
+    match fenced_buffer {
+        FencedBufferOutcome::Nothing => {}
+        FencedBufferOutcome::Discarded { messages } => tracing::info!(
+            workflow,
+            messages,
+            "discarded a buffer that another owner fenced; the source still has its messages"
+        ),
+        FencedBufferOutcome::Stranded(backlog) => tracing::warn!(
+            workflow,
+            stream = backlog.stream,
+            messages = backlog.messages(),
+            "another owner fenced the buffer; its backlog is orphaned on this node until it is drained"
+        ),
+    }
+}
+
+fn ring_buffer(limits: RingLimits) -> WorkflowBuffer {
+    // Sequence numbers restart at 0 on every start, so the name must be unique.
+    let name = format!("ring/{}", uuid::Uuid::new_v4().simple());
+    WorkflowBuffer::Ring(Arc::new(RingBuffer::new(name.into(), limits)))
+}
+
+async fn file_buffer(
+    log: &DataLog,
+    plan: &WorkflowPlan,
+    epoch: u64,
+    is_fenced: bool,
+) -> Result<(WorkflowBuffer, bool), StartError> {
+    let key = keys::buffer(&plan.id);
+    let stored = log.log().register(&key).filter(|_| !is_fenced);
+    let fresh = stored.is_none();
+    let name = if let Some(bytes) = stored {
+        Text::try_from(bytes).map_err(|_| corrupt(&key, &"the buffer name is not valid UTF-8"))?
+    } else {
+        let instance = format!("{:016x}-{epoch}", node_id(log).await?);
+        Text::from(keys::buffer_stream(&plan.id, &instance))
+    };
+    let stream = log
+        .log()
+        .stream(&name)
+        .map_err(crate::storage::log::LogError::from)?;
+    Ok((
+        WorkflowBuffer::File(Arc::new(FileBuffer::new(log.clone(), name, stream))),
+        fresh,
+    ))
+}
+
+/// Returns the node's random ID, which is generated once per data directory.
+pub(crate) async fn node_id(log: &DataLog) -> Result<u64, StartError> {
+    if let Some(bytes) = log.log().register(keys::NODE) {
+        let id = bytes.first_chunk::<8>().copied().map(u64::from_le_bytes);
+        return id.ok_or_else(|| corrupt(keys::NODE, &"the ID is too short"));
+    }
+    let id: u64 = rand::random();
+    log.append(|| {
+        let mut batch = Batch::new();
+        batch.set(keys::NODE, &id.to_le_bytes());
+        batch
+    })
+    .await?;
+    Ok(id)
+}
+
+fn stored_position(log: &Log, plan: &WorkflowPlan) -> Result<Option<Position>, StartError> {
+    let key = keys::position(&plan.id, &plan.source.id);
+    source_position::read(log, &key).map_err(|error| corrupt(&key, &error))
+}
+
+/// Returns each sink's stored cursor if it belongs to this buffer. A new sink starts at the end.
+fn cursors(
+    log: &Log,
+    plan: &WorkflowPlan,
+    scope: &str,
+    buffer: &WorkflowBuffer,
+    end: u64,
+) -> Vec<u64> {
+    let (first, _) = buffer.bounds();
+    let stored = |sink: &Text| {
+        let bytes = log.register(&keys::cursor(scope, sink))?;
+        StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *buffer.stream())
+    };
+    let next = |sink: &Text| stored(sink).map_or(end, |cursor| cursor.next.clamp(first, end));
+    plan.sinks.iter().map(|sink| next(&sink.id)).collect()
+}
+
+/// Returns the registers of removed sinks that can be deleted.
+fn removed_sinks(
+    log: &Log,
+    plan: &WorkflowPlan,
+    scope: &str,
+    (stream, end): (&Text, u64),
+    drop_removed: &[Text],
+) -> Result<Vec<String>, StartError> {
+    let prefix = keys::cursors(scope);
+    let mut removed = Vec::new();
+    for (name, bytes) in log.registers(&prefix) {
+        let sink = name.strip_prefix(&prefix).unwrap_or_default();
+        if plan.sinks.iter().any(|planned| &*planned.id == sink) {
+            continue;
+        }
+        let cursor = StoredCursor::from_bytes(&bytes).filter(|cursor| cursor.stream == *stream);
+        let backlog = cursor.map_or(0, |cursor| end.saturating_sub(cursor.next));
+        if backlog > 0 && !drop_removed.iter().any(|name| &**name == sink) {
+            return Err(StartError::RemovedSink {
+                sink: sink.to_owned(),
+                backlog,
+            });
+        }
+        if backlog > 0 {
+            tracing::warn!(workflow = %plan.id, sink, backlog, "discarding the backlog of a removed sink");
+        }
+        removed.push(keys::closed(scope, sink));
+        removed.push(name);
+    }
+    Ok(removed)
+}
+
+/// Maximum bytes of a graph version per register.
+const PART_BYTES: usize = 60 << 10;
+
+/// The compiled graph versions, and the register changes that persist the current one.
+struct GraphVersionUpdate {
+    compiled: GraphVersions,
+    /// Registers of the current version, if it is new.
+    set: Vec<(String, Vec<u8>)>,
+    /// Registers of versions that no longer have a backlog.
+    unset: Vec<String>,
+}
+
+impl GraphVersionUpdate {
+    fn record(&self, batch: &mut Batch) {
+        for name in &self.unset {
+            batch.unset(name);
+        }
+        for (name, part) in &self.set {
+            batch.set(name, part);
+        }
+    }
+}
+
+/// Compiles the current graph and every version that still has a backlog.
+///
+/// Versions are registers rather than stream records, because a long-lived record would pin its log
+/// segment and all later ones. The versions of a fenced buffer stay with that buffer.
+fn versions(
+    log: &DataLog,
+    plan: &WorkflowPlan,
+    (scope, is_fenced): (&str, bool),
+    buffer: &WorkflowBuffer,
+    low: u64,
+) -> Result<GraphVersionUpdate, StartError> {
+    let current = compile(&plan.graph, plan).map_err(StartError::Graph)?;
+    let WorkflowBuffer::File(file) = buffer else {
+        let compiled = GraphVersions::new(vec![(0, Arc::new(current))]);
+        return Ok(GraphVersionUpdate {
+            compiled,
+            set: Vec::new(),
+            unset: Vec::new(),
+        });
+    };
+    let (_, end) = file.bounds();
+    let prefix = keys::graphs(scope);
+    let registers = if is_fenced {
+        Vec::new()
+    } else {
+        log.log().registers(&prefix)
+    };
+    let mut texts: BTreeMap<u64, Vec<u8>> = BTreeMap::new();
+    // Concatenate the parts in name order.
+    let parts: BTreeMap<_, _> = registers.iter().map(|(name, part)| (name, part)).collect();
+    for (name, part) in parts {
+        let from =
+            version_of(name, &prefix).ok_or_else(|| corrupt(name, &"invalid graph version key"))?;
+        texts.entry(from).or_default().extend_from_slice(part);
+    }
+    let mut stored = Vec::new();
+    for (from, text) in texts {
+        let graph = GraphDocument::from_stored(&text).map_err(|error| corrupt(&prefix, &error))?;
+        stored.push((from, graph));
+    }
+    // An orphaned buffer accepts no new messages, so the current version is not recorded.
+    let drains = scope != &*plan.id && !stored.is_empty();
+    let changed = !drains && stored.last().is_none_or(|(_, last)| *last != plan.graph);
+    // Keep the version that accepted the oldest pending message, and all later ones.
+    let needed = stored
+        .partition_point(|(from, _)| *from <= low)
+        .saturating_sub(1);
+    let kept_from = stored.get(needed).map_or(0, |(from, _)| *from);
+    let mut compiled = Vec::new();
+    for (from, graph) in stored.into_iter().skip(needed) {
+        // A version that accepted no messages is replaced by its successor.
+        if changed && from == end {
+            continue;
+        }
+        let mut graph = compile(&graph, plan).map_err(|error| corrupt(&prefix, &error))?;
+        graph.adopt_schema(&current);
+        compiled.push((from, Arc::new(graph)));
+    }
+    let mut set = Vec::new();
+    if changed {
+        compiled.push((end, Arc::new(current)));
+        let text = serde_json::to_vec(&plan.graph).unwrap_or_default();
+        for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
+            set.push((keys::graph_part(scope, end, part), bytes.to_vec()));
+        }
+    }
+    let outdated = |name: &String| {
+        let from = version_of(name, &prefix).unwrap_or(0);
+        let replaced = changed && from == end && !set.iter().any(|(new, _)| new == name);
+        from < kept_from || replaced
+    };
+    let unset = registers
+        .into_iter()
+        .map(|(name, _)| name)
+        .filter(outdated)
+        .collect();
+    Ok(GraphVersionUpdate {
+        compiled: GraphVersions::new(compiled),
+        set,
+        unset,
+    })
+}
+
+/// Returns the first sequence number of the version that a register belongs to.
+fn version_of(name: &str, prefix: &str) -> Option<u64> {
+    name.strip_prefix(prefix)?.split('/').next()?.parse().ok()
+}
+
+fn compile(
+    graph: &GraphDocument,
+    plan: &WorkflowPlan,
+) -> Result<CompiledGraph, hermod_sdk::ConfigProblems> {
+    let sinks: Vec<Text> = plan.sinks.iter().map(|sink| sink.id.clone()).collect();
+    CompiledGraph::compile(graph, GraphTarget::Sinks(&sinks))
+}
+
+fn corrupt(name: &str, reason: &dyn ToString) -> StartError {
+    StartError::Corrupt {
+        name: name.to_owned(),
+        reason: format!("cannot be read: {}", reason.to_string()),
+    }
+}

@@ -1,0 +1,53 @@
+//! Monotonic counters of a workflow run.
+
+use super::pipeline::Workflow;
+use crate::observe::metrics::EngineMetrics;
+
+/// Cumulative counters of a workflow. The difference between two readings is the activity in
+/// between.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct WorkflowTotals {
+    /// Messages ingested since the start of the run.
+    pub taken: u64,
+    /// Messages dead-lettered since the start of the run.
+    pub dead_letters: u64,
+    /// Source, step and sink failures since the start of the process.
+    pub errors: u64,
+    /// Total seconds from ingest to sink confirmation for the oldest message of each batch, since
+    /// the start of the process.
+    pub latency_seconds: f64,
+    /// Number of batches included in `latency_seconds`.
+    pub batches: u64,
+    /// For each sink, in status order: messages delivered since the start of the run, and failed
+    /// writes since the start of the process.
+    pub sinks: Vec<(u64, u64)>,
+}
+
+impl Workflow {
+    /// Returns the workflow's cumulative counters.
+    pub fn totals(&self, metrics: &EngineMetrics) -> WorkflowTotals {
+        let (plan, (first, first_dead_letter)) = (self.plan(), self.start_seqs());
+        let (workflow, source) = (&*plan.id, &*plan.source.id);
+        let failed = |stage| metrics.errors.with_label_values(&[workflow, source, stage]);
+        let errors = ["read", "transform", "sink"].map(|stage| failed(stage).get());
+        let duration = metrics.duration.with_label_values(&[workflow]);
+        let sinks = plan.sinks.iter().zip(self.delivered());
+        let sinks = sinks.map(|(sink, delivered)| {
+            let errors = metrics
+                .sink_write_errors
+                .with_label_values(&[workflow, &*sink.id]);
+            (delivered, errors.get())
+        });
+        let dead_letters = self.dead_letters();
+        let next_dead_letter = dead_letters.map_or(0, |dead_letters| dead_letters.bounds().1);
+        WorkflowTotals {
+            taken: self.next_seq().saturating_sub(first),
+            dead_letters: next_dead_letter.saturating_sub(first_dead_letter),
+            errors: errors.iter().sum(),
+            latency_seconds: duration.get_sample_sum(),
+            batches: duration.get_sample_count(),
+            sinks: sinks.collect(),
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! Runs stateful operators. Their state lives in the write-ahead log, and each message affects it
+//! exactly once.
+//!
+//! The engine treats a stateful operator as a sink: it receives messages in log order and has a
+//! cursor, a status and dead letters ([`runner`]). Its output is appended to the buffer and
+//! continues through the graph downstream of the operator. A single atomic log write holds the
+//! output, the state changes, the operator's progress, and its dead letters. A crash therefore
+//! never causes a message to be counted twice or missed, and downstream sinks identify the output
+//! by sequence number. A [`savepoint`] lets another node resume with that state.
+
+mod placeholder;
+mod runner;
+pub(crate) mod savepoint;
+
+pub use placeholder::has_local_state;
+pub(crate) use placeholder::{OperatorPlaceholder, remove_stale_state};
+pub(crate) use runner::{OperatorRunner, OperatorSetup, SuspendedOperator, rebase_snapshot};

@@ -1,0 +1,140 @@
+//! Represents stateful operators as sinks in a workflow plan.
+
+use std::sync::Arc;
+
+use hermod_sdk::{
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    ErrorKind, Sink, SinkCapabilities, SinkContext, SinkDurability, SinkFactory, TableEventKind,
+};
+use hermod_wal::Batch;
+use serde_json::{Map, Value};
+
+use crate::{
+    graph,
+    plan::{BatchPlan, DeliveryPlan, GraphDocument, RetryPlan, SinkPlan},
+    storage::{
+        keys,
+        log::{DataLog, LogError},
+    },
+};
+
+/// Future returned by the methods of a sink factory.
+pub(super) type OperatorOpenFuture<'a, T> =
+    std::pin::Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+
+/// Placeholder for a stateful operator in a plan. A [`OperatorRunner`](super::OperatorRunner)
+/// replaces it when the workflow runs.
+pub(crate) struct OperatorPlaceholder(&'static str);
+
+impl OperatorPlaceholder {
+    /// Returns a sink plan for each stateful step of a graph.
+    pub(crate) fn sink_plans(document: &GraphDocument) -> Vec<SinkPlan> {
+        let nodes = document.nodes.iter();
+        let found = nodes.filter_map(|node| Some((node, graph::stateful_kind(&node.kind)?)));
+        let plans = found.map(|(node, kind)| SinkPlan {
+            id: node.id.as_str().into(),
+            kind,
+            factory: Arc::new(Self(kind)),
+            delivery: DeliveryPlan {
+                batch: BatchPlan {
+                    messages: 4096,
+                    bytes: 4 << 20,
+                    wait_ms: 0,
+                },
+                retry: RetryPlan {
+                    max_retries: 0,
+                    ..DeliveryPlan::default().retry
+                },
+                ..DeliveryPlan::default()
+            },
+        });
+        plans.collect()
+    }
+}
+
+/// Returns whether a workflow document has stateful operators that keep their state on the local
+/// disk. Such a workflow cannot move to another node transparently.
+pub fn has_local_state(workflow: &Map<String, Value>) -> bool {
+    let buffer = workflow.get("buffer").and_then(|buffer| buffer.get("type"));
+    let is_remote = matches!(buffer.and_then(Value::as_str), Some("nats" | "kafka"));
+    let nodes = workflow.get("nodes").and_then(Value::as_array);
+    let kinds = nodes.into_iter().flatten();
+    let mut kinds = kinds.filter_map(|node| node.get("type")?.as_str());
+    !is_remote && kinds.any(|kind| graph::stateful_kind(kind).is_some())
+}
+
+/// Returns the sink spec of a stateful operator.
+pub(super) fn spec(kind: &'static str) -> ConnectorSpec {
+    ConnectorSpec {
+        kind,
+        title: kind,
+        summary: "Keeps state across messages.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Node,
+        confirms: SinkDurability::Durable,
+        // The operator's progress is stored in the same log, so it skips duplicates itself.
+        repeats: DeliveryGuarantee::Idempotent,
+        rereadable: false,
+        partial: false,
+    }
+}
+
+/// Returns the sink terms, which let table events pass through the operator.
+pub(super) fn terms() -> SinkCapabilities {
+    SinkCapabilities::new().understanding(&[TableEventKind::Truncate, TableEventKind::SchemaChange])
+}
+
+impl SinkFactory for OperatorPlaceholder {
+    fn spec(&self) -> ConnectorSpec {
+        spec(self.0)
+    }
+
+    fn repeats(&self) -> DeliveryGuarantee {
+        spec(self.0).repeats
+    }
+
+    fn open(&self, _: SinkContext) -> OperatorOpenFuture<'_, Box<dyn Sink>> {
+        Box::pin(async {
+            let message = "a stateful operator can only be opened in a running workflow";
+            Err(ConnectorError::new(ErrorKind::Internal, message))
+        })
+    }
+
+    fn probe(&self) -> OperatorOpenFuture<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn terms(&self) -> SinkCapabilities {
+        terms()
+    }
+}
+
+/// Removes the state of operators that are no longer in the workflow.
+pub(crate) async fn remove_stale_state(
+    log: &DataLog,
+    workflow: &str,
+    sinks: &[SinkPlan],
+) -> Result<(), LogError> {
+    let prefix = keys::operator_states(workflow);
+    let streams = log.log().streams().into_iter();
+    let removed = streams.filter(|stream| {
+        let node = stream.name.strip_prefix(&prefix);
+        node.is_some_and(|node| sinks.iter().all(|sink| *sink.id != *node))
+    });
+    let removed: Vec<_> = removed.collect();
+    if removed.is_empty() {
+        return Ok(());
+    }
+    for stream in &removed {
+        tracing::warn!(workflow, stream = %stream.name, "removing the state of a step that is no longer in the workflow");
+    }
+    log.append(|| {
+        let mut batch = Batch::new();
+        for stream in &removed {
+            batch.remove(stream.id);
+        }
+        batch.reserved();
+        batch
+    })
+    .await
+}

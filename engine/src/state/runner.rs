@@ -1,0 +1,612 @@
+//! Runs a stateful operator as a sink of its workflow.
+
+mod sink;
+
+use std::{
+    sync::{Arc, Mutex as Shared, PoisonError},
+    time::Duration,
+};
+
+use bytes::Bytes;
+use hermod_sdk::{Batch, ConnectorError, ErrorKind, Message, SinkRecord, Text, TransformError};
+use hermod_wal::{LogReadLimit, Seq, StreamId};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
+
+use crate::{
+    buffer::{FileBuffer, progress::DeliveryProgress},
+    dead_letter::{self, DeadLetterOrigin, DeadLetterQueue},
+    graph::operator::{
+        OperatorContext, OperatorStateStore, OperatorTiming, StateDecoder, StateDelta,
+        StateEncoder, StatefulStep,
+    },
+    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    primitives::{
+        clock,
+        panics::{self, CaughtPanic},
+        stop::StopReason,
+    },
+    storage::{
+        envelope::{self, RowSchemaEncoding},
+        keys,
+        log::{DataLog, LogError},
+        wire::WireError,
+    },
+};
+
+/// Key of the state entry that stores the operator's progress.
+const PROGRESS_KEY: u8 = 0;
+
+/// Maximum state size (I9). Above it, the operator accepts no input until some state expires.
+const STATE_BYTES_MAX: usize = 1 << 30;
+
+/// Target size of one write, including messages and state changes.
+const WRITE_BYTES: usize = 1 << 20;
+
+/// Allowance for a write's overhead beyond its messages and state changes.
+const WRITE_OVERHEAD_BYTES: usize = 64 << 10;
+
+/// Interval of the operator's timer.
+const TICK: Duration = Duration::from_millis(250);
+
+/// Dependencies of a stateful operator.
+pub(crate) struct OperatorSetup {
+    pub(crate) operator: StatefulStep,
+    /// The operator's index among the sinks.
+    pub(crate) index: usize,
+    pub(crate) workflow: Text,
+    /// The workflow ID, or the name of an orphaned buffer. Each scope has separate state.
+    pub(crate) scope: Text,
+    pub(crate) log: DataLog,
+    pub(crate) buffer: Arc<FileBuffer>,
+    pub(crate) dead_letters: DeadLetterQueue,
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) metrics: EngineMetrics,
+}
+
+/// A stateful operator in a running workflow.
+#[derive(Clone)]
+pub(crate) struct OperatorRunner(Arc<OperatorRunnerInner>);
+
+struct OperatorRunnerInner {
+    setup: OperatorSetup,
+    /// Prefix of generated message IDs.
+    id_prefix: Text,
+    stream: StreamId,
+    /// Runtime state, set once the operator is open.
+    state: Shared<Option<Arc<Mutex<OperatorRuntimeState>>>>,
+    /// Set if its timer task has panicked.
+    timer_panic: watch::Sender<Option<CaughtPanic>>,
+}
+
+/// Runtime state of an open operator.
+struct OperatorRuntimeState {
+    store: OperatorStateStore,
+    /// Emitted messages that have not been written yet.
+    out: Vec<Message>,
+    dead_letters: Vec<dead_letter::DeadLetterEntry>,
+    /// Size of the pending messages and dead letters.
+    pending_bytes: usize,
+    /// The buffer's name and the sequence number of the next message to process.
+    next: (Text, u64),
+    /// A failed write that must be retried before anything else.
+    pending_write: Option<OperatorWrite>,
+    /// Whether a write was abandoned with an unknown outcome.
+    is_in_doubt: bool,
+    opened_ms: i64,
+    /// When input last arrived.
+    last_input_ms: i64,
+}
+
+/// One atomic write.
+struct OperatorWrite {
+    delta: StateDelta,
+    out: Vec<Message>,
+    dead_letters: Vec<dead_letter::DeadLetterEntry>,
+}
+
+impl OperatorRuntimeState {
+    /// Returns the approximate size of the next write.
+    fn write_bytes(&self) -> usize {
+        self.pending_bytes + self.store.changed_bytes()
+    }
+}
+
+impl OperatorRunner {
+    pub(crate) fn new(setup: OperatorSetup) -> Result<Self, LogError> {
+        let name = format!(
+            "{}{}",
+            keys::operator_states(&setup.scope),
+            setup.operator.node
+        );
+        let stream = setup.log.log().stream(&name)?;
+        Ok(Self(Arc::new(OperatorRunnerInner {
+            id_prefix: format!("{}/{}", setup.scope, setup.operator.node).into(),
+            setup,
+            stream,
+            state: Shared::default(),
+            timer_panic: watch::Sender::new(None),
+        })))
+    }
+
+    /// Returns the operator's index among the sinks.
+    pub(crate) fn index(&self) -> usize {
+        self.0.setup.index
+    }
+
+    /// Returns the stream that holds the operator's state.
+    pub(crate) fn stream(&self) -> StreamId {
+        self.0.stream
+    }
+
+    /// Fails once the step's timer task has panicked (I13).
+    pub(crate) async fn supervise_timer(self) -> Result<(), StopReason> {
+        let mut changes = self.0.timer_panic.subscribe();
+        let waited = changes.wait_for(Option::is_some).await;
+        let panic = waited.ok().and_then(|panic| *panic);
+        let step = format!("step `{}`", self.0.setup.operator.node);
+        panic.map_or(Ok(()), |panic| Err(panic.stop(&step)))
+    }
+
+    /// Waits for the current operation to finish and suspends the operator. Returns `None` if it is
+    /// not open.
+    pub(crate) async fn suspend(&self) -> Option<SuspendedOperator> {
+        let state = self.0.state()?;
+        Some(SuspendedOperator {
+            state: state.lock_owned().await,
+            node: self.0.setup.operator.node.clone(),
+        })
+    }
+
+    /// Emits pending state at the end of input. Returns whether the operator is done and will emit
+    /// nothing later.
+    pub(crate) async fn finish(&self) -> Result<bool, ConnectorError> {
+        // The state has not been loaded yet.
+        let Some(state) = self.0.state() else {
+            return Ok(false);
+        };
+        let mut state = state.lock().await;
+        let node = self.0.setup.operator.logic.clone();
+        self.0.drain(&mut state, |cx| node.finish(cx)).await?;
+        let timing = self.0.timing(&state);
+        Ok(!self
+            .0
+            .with_context(&mut state, timing, |cx| node.has_delayed_messages(cx)))
+    }
+}
+
+/// Keeps an operator suspended until dropped.
+pub(crate) struct SuspendedOperator {
+    state: OwnedMutexGuard<OperatorRuntimeState>,
+    node: Text,
+}
+
+impl SuspendedOperator {
+    /// Returns the approximate size of the operator's state.
+    pub(crate) fn bytes(&self) -> usize {
+        self.state.store.bytes()
+    }
+
+    /// Returns the step ID and a snapshot of its state, or `None` if some changes are not written
+    /// yet.
+    pub(crate) fn snapshot(&self) -> Option<(Text, Vec<u8>)> {
+        let state = &self.state;
+        let is_flushed =
+            state.pending_write.is_none() && !state.is_in_doubt && state.write_bytes() == 0;
+        is_flushed.then(|| (self.node.clone(), state.store.snapshot()))
+    }
+}
+
+fn size(messages: &[Message]) -> usize {
+    messages.iter().map(|message| message.size() + 64).sum()
+}
+
+/// Returns the buffer that the operator consumes and the sequence number of the next message to
+/// process.
+fn read_progress(store: &OperatorStateStore) -> Option<(Text, u64)> {
+    let mut head = StateDecoder::new(store.get(&[PROGRESS_KEY])?);
+    let stream = Text::try_from(Bytes::copy_from_slice(head.text())).ok()?;
+    Some((stream, head.time() as u64))
+}
+
+fn encode_progress(stream: &Text, next: u64) -> Vec<u8> {
+    let head = StateEncoder::default()
+        .text(stream.as_bytes())
+        .time(next as i64);
+    head.into_bytes()
+}
+
+impl OperatorRunnerInner {
+    fn state(&self) -> Option<Arc<Mutex<OperatorRuntimeState>>> {
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        state.clone()
+    }
+
+    /// Loads the operator's state from the log.
+    fn load(&self) -> Result<OperatorStateStore, ConnectorError> {
+        let log = self.setup.log.log();
+        let unreadable = |error: &dyn std::fmt::Display| {
+            let node = &self.setup.operator.node;
+            let message = format!("cannot read the state of step `{node}`: {error}");
+            ConnectorError::new(ErrorKind::Corrupt, message)
+        };
+        let bounds = log.bounds(self.stream);
+        let (first, end) = bounds.map_or((0, 0), |bounds| (bounds.first.0, bounds.next.0));
+        let mut store = OperatorStateStore::new(first);
+        let mut reader = log.reader(self.stream, Seq(first));
+        let limit = LogReadLimit {
+            records: 1024,
+            bytes: 8 << 20,
+        };
+        let mut next = first;
+        while next < end {
+            // I6: an operator that has lost state must not continue as if nothing had happened.
+            let records = reader.read(limit).map_err(|error| unreadable(&error))?;
+            for record in records {
+                let read = store.apply(&record.payload, record.seq.0);
+                read.map_err(|error| unreadable(&error))?;
+                next = record.seq.0 + 1;
+            }
+        }
+        let head = read_progress(&store);
+        if head.is_some_and(|(stream, _)| stream != *self.setup.buffer.name()) {
+            // Another owner fenced the buffer that this state belongs to, and keeps its own state.
+            tracing::warn!(
+                workflow = %self.setup.workflow, node = %self.setup.operator.node, entries = store.len(),
+                "discarding operator state that belongs to an earlier buffer"
+            );
+            return Ok(OperatorStateStore::new(end));
+        }
+        Ok(store)
+    }
+
+    fn timing(&self, state: &OperatorRuntimeState) -> OperatorTiming {
+        let now_ms = clock::now_ms();
+        let OperatorSetup {
+            progress,
+            buffer,
+            status,
+            index,
+            ..
+        } = &self.setup;
+        let (_, end) = buffer.bounds();
+        let is_behind = progress
+            .cursors()
+            .get(*index)
+            .is_none_or(|next| *next < end);
+        let is_quiet = !is_behind && status.source_error().is_none();
+        OperatorTiming {
+            now: now_ms,
+            opened: state.opened_ms,
+            idle: is_quiet.then(|| now_ms - state.last_input_ms),
+        }
+    }
+
+    /// Returns the maximum number of bytes that processing one message can write.
+    fn write_bytes_max(&self) -> usize {
+        self.setup.log.log().batch_bytes_max() / 2
+    }
+
+    /// Calls the operator with its context.
+    fn with_context<T>(
+        &self,
+        state: &mut OperatorRuntimeState,
+        timing: OperatorTiming,
+        action: impl FnOnce(&mut OperatorContext<'_>) -> T,
+    ) -> T {
+        let (operator, out) = (&self.setup.operator, state.out.len());
+        let result = action(&mut OperatorContext {
+            store: &mut state.store,
+            out: &mut state.out,
+            node: &operator.node,
+            id_prefix: &self.id_prefix,
+            output_labels: &operator.output_labels,
+            write_bytes_max: self.write_bytes_max(),
+            timing,
+        });
+        state.pending_bytes += size(&state.out[out..]);
+        result
+    }
+
+    async fn process_batch(
+        &self,
+        state: &mut OperatorRuntimeState,
+        batch: &Batch,
+    ) -> Result<(), ConnectorError> {
+        // Flush anything left over from an earlier call.
+        self.write(state).await?;
+        if state.store.bytes() > STATE_BYTES_MAX {
+            self.reclaim_state(state, batch).await?;
+        }
+        let stream = &batch.token.stream;
+        let progress = state.next.clone();
+        let next = if progress.0 == *stream { progress.1 } else { 0 };
+        let timing = self.timing(state);
+        // Flush early enough that every message gets the same budget as the first.
+        let bytes_max = self.write_bytes_max();
+        let step = WRITE_BYTES.min(bytes_max / 2);
+        let mut budget = state.write_bytes() + bytes_max;
+        let mut records = batch.records.iter().peekable();
+        while let Some(record) = records.next() {
+            // Already processed: the cursor was not checkpointed before the last shutdown.
+            if record.seq < next {
+                continue;
+            }
+            self.process_record(state, record, timing, budget);
+            // Messages with the same sequence number are committed together.
+            let is_last = records.peek().is_none_or(|next| next.seq != record.seq);
+            if !is_last {
+                continue;
+            }
+            self.with_context(state, timing, |cx| {
+                self.setup.operator.logic.end_input_message(cx);
+            });
+            if state.write_bytes() > step {
+                state.next = (stream.clone(), record.seq + 1);
+                self.write(state).await?;
+            }
+            budget = state.write_bytes() + bytes_max;
+        }
+        state.last_input_ms = timing.now;
+        state.next = (stream.clone(), next.max(batch.token.last + 1));
+        self.write(state).await?;
+        self.advance_time(state).await
+    }
+
+    /// Advances the watermark to the next message, so that expiring state frees capacity.
+    async fn reclaim_state(
+        &self,
+        state: &mut OperatorRuntimeState,
+        batch: &Batch,
+    ) -> Result<(), ConnectorError> {
+        let (node, timing) = (self.setup.operator.logic.clone(), self.timing(state));
+        if let Some(record) = batch.records.first() {
+            self.with_context(state, timing, |cx| node.observe(&record.message, cx));
+        }
+        self.advance_time(state).await?;
+        if state.store.bytes() <= STATE_BYTES_MAX {
+            return Ok(());
+        }
+        let message = format!(
+            "the operator's state has {} entries and exceeds {} MiB; processing resumes once \
+             some expire. Use shorter time spans or fewer groups",
+            state.store.len(),
+            STATE_BYTES_MAX >> 20
+        );
+        Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+
+    /// Processes one message, failing it if the pending write would exceed the budget.
+    fn process_record(
+        &self,
+        state: &mut OperatorRuntimeState,
+        record: &SinkRecord,
+        timing: OperatorTiming,
+        budget: usize,
+    ) {
+        let (out, waiting) = (state.out.len(), state.pending_bytes);
+        let message = record.message.clone();
+        if message.table_event().is_some() {
+            if self.setup.operator.logic.emits_table_rows() {
+                self.with_context(state, timing, |cx| cx.emit("", message));
+            }
+            return;
+        }
+        state.store.begin_transaction();
+        let result = self.with_context(state, timing, |cx| {
+            let result = panics::catch(|| self.setup.operator.logic.process(message, cx));
+            result.unwrap_or_else(|panic| Err(TransformError::new(format!("the step {panic}"))))
+        });
+        // A message's output must fit into one write, together with the rest of its sequence
+        // number.
+        let result = result.and_then(|()| {
+            if state.write_bytes() <= budget {
+                return Ok(());
+            }
+            let bytes_max = self.write_bytes_max() >> 20;
+            let reason = format!(
+                "processing this message would write more than {bytes_max} MiB, the limit for one message"
+            );
+            Err(TransformError::new(reason))
+        });
+        if result.is_ok() {
+            state.store.commit();
+        }
+        if let Err(error) = result {
+            state.store.rollback();
+            self.setup.progress.exclude(record.seq..record.seq + 1);
+            state.out.truncate(out);
+            state.pending_bytes = waiting + record.message.size() + 64;
+            let node = &self.setup.operator.node;
+            tracing::warn!(
+                workflow = %self.setup.workflow, %node, message_id = %record.message.id,
+                reason = %error.reason, "message became a dead letter"
+            );
+            state.dead_letters.push(dead_letter::DeadLetterEntry {
+                replay_of: self.setup.buffer.replay_of(record.seq),
+                message: record.message.clone(),
+                origin: DeadLetterOrigin::Sink(node.clone()),
+                sinks: vec![node.clone()],
+                kind: Text::from_static("transform"),
+                reason: error.reason,
+                attempts: 1,
+                time_ms: timing.now,
+            });
+        }
+    }
+
+    async fn advance_time(&self, state: &mut OperatorRuntimeState) -> Result<(), ConnectorError> {
+        let node = self.setup.operator.logic.clone();
+        self.drain(state, |cx| node.advance_time(cx)).await
+    }
+
+    /// Calls the operator repeatedly until it has no more work, writing the output in chunks.
+    async fn drain(
+        &self,
+        state: &mut OperatorRuntimeState,
+        mut action: impl FnMut(&mut OperatorContext<'_>) -> bool,
+    ) -> Result<(), ConnectorError> {
+        self.write(state).await?;
+        loop {
+            let timing = self.timing(state);
+            let mut has_more = true;
+            while has_more && state.write_bytes() < WRITE_BYTES {
+                has_more = self.with_context(state, timing, &mut action);
+            }
+            self.write(state).await?;
+            if !has_more {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Atomically writes the state changes, the output and the dead letters.
+    async fn write(&self, state: &mut OperatorRuntimeState) -> Result<(), ConnectorError> {
+        if state.is_in_doubt {
+            let message = "the outcome of the last write is unknown; restart the workflow";
+            return Err(ConnectorError::new(ErrorKind::Internal, message));
+        }
+        if state.pending_write.is_none() {
+            let is_idle =
+                !state.store.is_changed() && state.out.is_empty() && state.dead_letters.is_empty();
+            if is_idle {
+                return Ok(());
+            }
+            let (stream, next) = &state.next;
+            state
+                .store
+                .put(&[PROGRESS_KEY], &encode_progress(stream, *next));
+            let bytes_max = self.setup.log.log().batch_bytes_max();
+            let budget = bytes_max.saturating_sub(state.write_bytes() + WRITE_OVERHEAD_BYTES);
+            state.pending_write = Some(OperatorWrite {
+                delta: state.store.take_delta(budget),
+                out: std::mem::take(&mut state.out),
+                dead_letters: std::mem::take(&mut state.dead_letters),
+            });
+            state.pending_bytes = 0;
+        }
+        let Some(pending) = state.pending_write.take() else {
+            return Ok(());
+        };
+        state.is_in_doubt = true;
+        let written = self.append(&pending, state.store.first_needed()).await;
+        state.is_in_doubt = false;
+        match written {
+            Ok(seq) => {
+                self.count_dead_letters(&pending.dead_letters);
+                state.store.mark_written(pending.delta, seq);
+                Ok(())
+            }
+            // I8: retry this write first once space is available.
+            Err(error @ LogError::Full(_)) => {
+                state.pending_write = Some(pending);
+                Err(ConnectorError::new(
+                    ErrorKind::Unavailable,
+                    error.to_string(),
+                ))
+            }
+            Err(error @ LogError::Failed(_)) => {
+                state.is_in_doubt = true;
+                Err(ConnectorError::new(ErrorKind::Internal, error.to_string()))
+            }
+        }
+    }
+
+    /// Returns the sequence number of the appended state record.
+    async fn append(&self, pending: &OperatorWrite, needed: u64) -> Result<u64, LogError> {
+        let log = self.setup.log.log();
+        // This is the stream's only writer.
+        let seq = log.bounds(self.stream).map_or(0, |bounds| bounds.next.0);
+        let buffer = self.setup.buffer.stream_id();
+        let put = |batch: &mut hermod_wal::Batch| {
+            for message in &pending.out {
+                batch.append_with(buffer, |out| {
+                    envelope::encode(message, None, RowSchemaEncoding::Inline, out);
+                });
+            }
+            batch.append(self.stream, &pending.delta.record);
+            batch.trim(self.stream, Seq(needed));
+        };
+        if !pending.dead_letters.is_empty() {
+            self.setup
+                .dead_letters
+                .write_with(&pending.dead_letters, put)
+                .await?;
+            return Ok(seq);
+        }
+        let append = |is_reserved| {
+            self.setup.log.append(move || {
+                let mut batch = hermod_wal::Batch::new();
+                put(&mut batch);
+                if is_reserved {
+                    batch.reserved();
+                }
+                batch
+            })
+        };
+        match append(false).await {
+            // Use the reserve: the operator's input can only be trimmed after this write.
+            Err(LogError::Full(_)) => append(true).await?,
+            written => written?,
+        }
+        Ok(seq)
+    }
+
+    fn count_dead_letters(&self, dead_letters: &[dead_letter::DeadLetterEntry]) {
+        let Some(last) = dead_letters.last() else {
+            return;
+        };
+        let OperatorSetup {
+            status,
+            metrics,
+            workflow,
+            index,
+            operator,
+            ..
+        } = &self.setup;
+        let count = dead_letters.len() as u64;
+        status.count_errors(*index, count, &last.reason);
+        let labels = [&**workflow, &*operator.node];
+        metrics
+            .dead_letters
+            .with_label_values(&labels)
+            .inc_by(count);
+    }
+
+    async fn tick(&self, state: &Mutex<OperatorRuntimeState>) {
+        let mut has_warned = false;
+        loop {
+            tokio::time::sleep(TICK).await;
+            let mut state = state.lock().await;
+            let result = match panics::catch_async(self.advance_time(&mut state)).await {
+                Ok(result) => result,
+                Err(panic) => {
+                    // The state may be partially updated and must not be written.
+                    state.is_in_doubt = true;
+                    self.timer_panic.send_replace(Some(panic));
+                    return;
+                }
+            };
+            let is_repeat = std::mem::replace(&mut has_warned, result.is_err());
+            if let Some(error) = result.err().filter(|_| !is_repeat) {
+                tracing::warn!(
+                    workflow = %self.setup.workflow, node = %self.setup.operator.node,
+                    error = error.report(), "cannot emit due output; will retry"
+                );
+            }
+        }
+    }
+}
+
+/// Converts a state snapshot from another node into a record of the operator's stream, marking all
+/// messages of `buffer` before `next` as processed.
+pub(crate) fn rebase_snapshot(
+    snapshot: &Bytes,
+    buffer: &Text,
+    next: u64,
+) -> Result<Vec<u8>, WireError> {
+    let mut store = OperatorStateStore::default();
+    store.apply(snapshot, 0)?;
+    store.put(&[PROGRESS_KEY], &encode_progress(buffer, next));
+    Ok(store.snapshot())
+}

@@ -1,0 +1,216 @@
+//! The typed parts of a message, which follow all other envelope fields.
+//!
+//! | field | type | note |
+//! |---|---|---|
+//! | flags | u8 | 1 no payload, 2 row schema ID, 4 row schema, 8 unchanged, 16 JSON nulls, 32 table event, 64 headers, 128 more metadata |
+//! | more metadata | u32 count, then name and value as text each | only with flag 128: the pairs that overflow the envelope's count |
+//! | row schema ID | u64 | only with flag 2: the row schema is stored in a register ([`crate::shapes`]) |
+//! | row schema | bytes | only with flag 4: the columns as JSON; used by dead letters, which outlive the buffer |
+//! | unchanged, JSON nulls | u16 count, u16 each | column indexes, only with flags 8 and 16 |
+//! | table event | bytes | only with flag 32: JSON |
+//! | headers | u32 count, then name as text and value as bytes each | only with flag 64 |
+
+use std::sync::Arc;
+
+use hermod_sdk::{Message, MessageMetadata, Payload, RowMetadata, RowSchema, TableEvent, Text};
+
+use crate::storage::wire::{WireError, WireFieldReader, put_bytes};
+
+const NO_PAYLOAD: u8 = 1;
+const SHAPE_ID: u8 = 2;
+const SHAPE: u8 = 4;
+const UNCHANGED: u8 = 8;
+const JSON_NULLS: u8 = 16;
+const TABLE_EVENT: u8 = 32;
+const HEADERS: u8 = 64;
+const MORE_METADATA: u8 = 128;
+
+/// Maximum number of metadata pairs that the envelope's own count can hold.
+pub(super) const METADATA_MAX: usize = u16::MAX as usize;
+
+/// How a row schema is encoded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum RowSchemaEncoding {
+    /// By ID. The buffer stores the schema in a register.
+    ById,
+    /// Inline, with the message.
+    Inline,
+}
+
+/// Looks up a row schema by ID.
+pub(crate) type RowSchemaResolver<'a> = &'a dyn Fn(u64) -> Option<Arc<CachedRowSchema>>;
+
+/// A row schema, with prebuilt metadata that is shared by all messages that have no other row
+/// details.
+pub(crate) struct CachedRowSchema {
+    shape: Arc<RowSchema>,
+    shared_metadata: MessageMetadata,
+}
+
+impl CachedRowSchema {
+    pub(crate) fn new(shape: Arc<RowSchema>) -> Arc<Self> {
+        let message =
+            Message::new(Text::new(), Payload::absent()).with_row(RowMetadata::new(shape.clone()));
+        let plain = message.metadata;
+        Arc::new(Self {
+            shape,
+            shared_metadata: plain,
+        })
+    }
+}
+
+pub(super) fn flags(message: &Message, form: RowSchemaEncoding) -> u8 {
+    let flag = |present: bool, bit: u8| if present { bit } else { 0 };
+    let row = message.row();
+    flag(message.payload.is_absent(), NO_PAYLOAD)
+        | flag(row.is_some() && form == RowSchemaEncoding::ById, SHAPE_ID)
+        | flag(row.is_some() && form == RowSchemaEncoding::Inline, SHAPE)
+        | flag(
+            row.is_some_and(|row| !row.unchanged().is_empty()),
+            UNCHANGED,
+        )
+        | flag(
+            row.is_some_and(|row| !row.json_nulls().is_empty()),
+            JSON_NULLS,
+        )
+        | flag(message.table_event().is_some(), TABLE_EVENT)
+        | flag(!message.headers().is_empty(), HEADERS)
+        | flag(message.metadata.iter().len() > METADATA_MAX, MORE_METADATA)
+}
+
+pub(super) fn encode(message: &Message, flags: u8, out: &mut Vec<u8>) {
+    out.push(flags);
+    if flags & MORE_METADATA != 0 {
+        let more = message.metadata.iter().len() - METADATA_MAX;
+        out.extend_from_slice(&(more as u32).to_le_bytes());
+        for (name, value) in message.metadata.iter().skip(METADATA_MAX) {
+            put_bytes(out, name.as_bytes());
+            put_bytes(out, value.as_bytes());
+        }
+    }
+    if let Some(row) = message.row() {
+        if flags & SHAPE_ID != 0 {
+            out.extend_from_slice(&row.shape().id().to_le_bytes());
+        } else {
+            put_json(row.shape(), out);
+        }
+        for columns in [row.unchanged(), row.json_nulls()] {
+            if !columns.is_empty() {
+                out.extend_from_slice(&(columns.len() as u16).to_le_bytes());
+                for column in columns {
+                    out.extend_from_slice(&column.to_le_bytes());
+                }
+            }
+        }
+    }
+    if let Some(event) = message.table_event() {
+        put_json(event, out);
+    }
+    if flags & HEADERS != 0 {
+        out.extend_from_slice(&(message.headers().len() as u32).to_le_bytes());
+        for (name, value) in message.headers() {
+            put_bytes(out, name.as_bytes());
+            put_bytes(out, value);
+        }
+    }
+}
+
+/// Decodes the typed parts into an otherwise complete message.
+pub(super) fn decode(
+    fields: &mut WireFieldReader<'_>,
+    mut message: Message,
+    find: RowSchemaResolver<'_>,
+) -> Result<Message, WireError> {
+    let flags = fields.u8()?;
+    if flags & MORE_METADATA != 0 {
+        let pairs = fields.u32()?;
+        let existing = std::mem::take(&mut message.metadata);
+        message.metadata = metadata(fields, pairs, existing)?;
+    }
+    if flags & NO_PAYLOAD != 0 {
+        message.payload = Payload::absent();
+    }
+    let at = fields.offset();
+    let shape = if flags & SHAPE_ID != 0 {
+        let id = fields.u64()?;
+        let unknown = WireError::Unknown {
+            what: "row schema",
+            value: id,
+            at,
+        };
+        let existing = find(id).ok_or(unknown)?;
+        if flags & (UNCHANGED | JSON_NULLS) == 0 && message.metadata.is_empty() {
+            message.metadata = existing.shared_metadata.clone();
+            None
+        } else {
+            Some(existing.shape.clone())
+        }
+    } else if flags & SHAPE != 0 {
+        Some(json::<Arc<RowSchema>>(fields)?)
+    } else {
+        None
+    };
+    if let Some(shape) = shape {
+        let unchanged = columns(fields, flags & UNCHANGED != 0)?;
+        let json_nulls = columns(fields, flags & JSON_NULLS != 0)?;
+        let row = RowMetadata::new(shape)
+            .with_unchanged(unchanged)
+            .with_json_nulls(json_nulls);
+        message.set_row(Some(row));
+    }
+    if flags & TABLE_EVENT != 0 {
+        message = message.with_table_event(json::<TableEvent>(fields)?);
+    }
+    if flags & HEADERS != 0 {
+        for _ in 0..fields.u32()? {
+            let name = fields.text()?;
+            message = message.with_header(name, fields.bytes()?);
+        }
+    }
+    Ok(message)
+}
+
+/// Reads `count` metadata pairs and appends them to the existing ones.
+pub(super) fn metadata(
+    fields: &mut WireFieldReader<'_>,
+    count: u32,
+    mut existing: MessageMetadata,
+) -> Result<MessageMetadata, WireError> {
+    // For a few pairs, a linear search is faster than building a map.
+    if count < 32 && existing.is_empty() {
+        for _ in 0..count {
+            let name = fields.text()?;
+            existing.set(name, fields.text()?);
+        }
+        return Ok(existing);
+    }
+    let mut pairs: Vec<(Text, Text)> = existing
+        .iter()
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect();
+    for _ in 0..count {
+        let name = fields.text()?;
+        pairs.push((name, fields.text()?));
+    }
+    Ok(pairs.into_iter().collect())
+}
+
+fn columns(fields: &mut WireFieldReader<'_>, present: bool) -> Result<Vec<u16>, WireError> {
+    let count = if present { fields.u16()? } else { 0 };
+    (0..count).map(|_| fields.u16()).collect()
+}
+
+fn put_json(value: &impl serde::Serialize, out: &mut Vec<u8>) {
+    // Cannot fail: the value contains only names, numbers and flags.
+    put_bytes(out, &serde_json::to_vec(value).unwrap_or_default());
+}
+
+fn json<T: serde::de::DeserializeOwned>(fields: &mut WireFieldReader<'_>) -> Result<T, WireError> {
+    let at = fields.offset();
+    let bytes = fields.bytes()?;
+    serde_json::from_slice(&bytes).map_err(|_| WireError::Unknown {
+        what: "JSON of a typed part",
+        value: bytes.len() as u64,
+        at,
+    })
+}

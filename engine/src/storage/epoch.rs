@@ -1,0 +1,42 @@
+//! Ownership epochs without a metadata store, kept in a register of the log.
+
+use hermod_wal::Log;
+
+use super::keys;
+use crate::primitives::clock;
+
+/// Returns a workflow's latest epoch, or 0 if it has never run.
+pub(crate) fn latest(log: &Log, workflow: &str) -> u64 {
+    let value = log.register(&keys::epoch(workflow));
+    value
+        .and_then(|bytes| bytes.first_chunk::<8>().copied())
+        .map_or(0, u64::from_le_bytes)
+}
+
+/// Version of the defaults for a workflow that is new to a log: those of new definitions.
+pub(crate) const DEFAULTS: &[u8] = &[1];
+
+/// Returns whether a workflow first ran on this log before new definitions received defaults that
+/// stored ones lack ([`hermod_sdk::complete_new`]). Without a metadata store, only the log records
+/// this.
+pub fn ran_before_defaults(log: &Log, workflow: &str) -> bool {
+    latest(log, workflow) > 0 && log.register(&keys::defaults(workflow)).is_none()
+}
+
+/// Returns the epoch for a new takeover. It exceeds the last one and is at least the current time,
+/// so that it also exceeds the epochs of a lost data directory.
+pub(crate) fn next(latest: u64) -> u64 {
+    // I5: epochs only increase.
+    (latest + 1).max(clock::now_ms().unsigned_abs())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i5_epoch_increases_even_if_clock_moves_backward() {
+        assert_eq!(next(u64::MAX - 1), u64::MAX);
+        assert!(next(0) > 1_700_000_000_000);
+    }
+}

@@ -1,0 +1,134 @@
+//! Names of all streams and registers that the engine stores in the write-ahead log.
+//!
+//! | name | kind | contents |
+//! |---|---|---|
+//! | `buf/{workflow}/{instance}` | stream | messages awaiting delivery ([`super::envelope`]) |
+//! | `dlq/{workflow}` | stream | dead letters ([`crate::dead_letter`]) |
+//! | `buffer/{workflow}` | register | name of the workflow's current buffer stream |
+//! | `epoch/{workflow}` | register | epoch of the last owner, u64 |
+//! | `defaults/{workflow}` | register | 1 if the workflow first ran on this node after documents could get their own keys; see [`super::epoch`] |
+//! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`crate::buffer::checkpoint`]) |
+//! | `closed/{workflow}/{sink}` | register | end of the buffer when a transactional sink was last closed, until it is reopened ([`crate::buffer::sink_watermark`]) |
+//! | `graph/{workflow}/{from}/{part}` | register | graph version for messages from this sequence number on |
+//! | `position/{workflow}/{source}` | register | a source's position |
+//! | `position/{workflow}/{source}/{part}` | register | position of one part of a source; the part's name may contain `/` |
+//! | `shape/{stream}/{number}/{part}` | register | schema of rows in a buffer stream ([`super::row_schemas`]) |
+//! | `marks/{workflow}/{chunk}` | register | status of 8,192 dead letters |
+//! | `dlq-closed/{workflow}` | stream | sequence numbers of closed dead letters, until the dead-letter sink is notified |
+//! | `copied/{workflow}` | register | sequence number after the last dead letter copied to the dead-letter sink, u64, and the sink's ID |
+//! | `taken/{workflow}` | register | dead letters taken over from other nodes, until the dead-letter sink is notified |
+//! | `level/{workflow}` | register | acknowledgment level at which the buffer is written |
+//! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
+//! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
+//! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::graph::operator`]) |
+//! | `node` | register | the node's random ID, u64 |
+//!
+//! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
+//! buffer that another owner has fenced use `{workflow}~{instance}` instead of `{workflow}`
+//! ([`crate::buffer::orphaned`]).
+
+/// The node's random ID.
+pub(crate) const NODE: &str = "node";
+
+/// Prefix of the registers of all buffers, active or orphaned.
+pub(crate) const BUFFERS: &str = "buffer/";
+
+pub(crate) fn level(scope: &str) -> String {
+    format!("level/{scope}")
+}
+
+pub(crate) fn replayed(scope: &str) -> String {
+    format!("replayed/{scope}")
+}
+
+pub(crate) fn store(scope: &str) -> String {
+    format!("store/{scope}")
+}
+
+pub(crate) fn positions(workflow: &str) -> String {
+    format!("position/{workflow}/")
+}
+
+/// Returns the name that a register has in another scope.
+pub(crate) fn rescoped(name: &str, from: &str, to: &str) -> String {
+    let (kind, rest) = name.split_once('/').unwrap_or((name, ""));
+    let rest = rest.strip_prefix(from).unwrap_or(rest);
+    format!("{kind}/{to}{rest}")
+}
+
+pub(crate) fn buffer_stream(workflow: &str, instance: &str) -> String {
+    format!("buf/{workflow}/{instance}")
+}
+
+pub(crate) fn dead_letter_stream(workflow: &str) -> String {
+    format!("dlq/{workflow}")
+}
+
+pub(crate) fn closed_dead_letters(workflow: &str) -> String {
+    format!("dlq-closed/{workflow}")
+}
+
+pub(crate) fn copied(workflow: &str) -> String {
+    format!("copied/{workflow}")
+}
+
+pub(crate) fn taken_over(workflow: &str) -> String {
+    format!("taken/{workflow}")
+}
+
+pub(crate) fn operator_states(workflow: &str) -> String {
+    format!("mem/{workflow}/")
+}
+
+pub(crate) fn graphs(workflow: &str) -> String {
+    format!("graph/{workflow}/")
+}
+
+/// Numbers are zero-padded so that names sort numerically.
+pub(crate) fn graph_part(workflow: &str, from: u64, part: usize) -> String {
+    format!("graph/{workflow}/{from:020}/{part:04}")
+}
+
+pub(crate) fn shapes(stream: &str) -> String {
+    format!("shape/{stream}/")
+}
+
+pub(crate) fn shape(stream: &str, id: u64, part: usize) -> String {
+    format!("shape/{stream}/{id:016x}/{part:04}")
+}
+
+pub(crate) fn buffer(workflow: &str) -> String {
+    format!("buffer/{workflow}")
+}
+
+pub(crate) fn epoch(workflow: &str) -> String {
+    format!("epoch/{workflow}")
+}
+
+pub(crate) fn defaults(workflow: &str) -> String {
+    format!("defaults/{workflow}")
+}
+
+pub(crate) fn cursor(workflow: &str, sink: &str) -> String {
+    format!("cursor/{workflow}/{sink}")
+}
+
+pub(crate) fn closed(workflow: &str, sink: &str) -> String {
+    format!("closed/{workflow}/{sink}")
+}
+
+pub(crate) fn all_closed(workflow: &str) -> String {
+    format!("closed/{workflow}/")
+}
+
+pub(crate) fn cursors(workflow: &str) -> String {
+    format!("cursor/{workflow}/")
+}
+
+pub(crate) fn position(workflow: &str, source: &str) -> String {
+    format!("position/{workflow}/{source}")
+}
+
+pub(crate) fn marks(workflow: &str, chunk: u64) -> String {
+    format!("marks/{workflow}/{chunk}")
+}

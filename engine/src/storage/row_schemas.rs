@@ -1,0 +1,104 @@
+//! Row schemas of a buffer. Each is stored once in log registers, and rows refer to it by ID.
+//!
+//! Schemas are registers rather than stream records, because later rows outlive the first row that
+//! used a schema.
+
+use std::{
+    cell::RefCell,
+    collections::HashMap,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use hermod_sdk::{Message, RowSchema, Text};
+use hermod_wal::{Batch, Log};
+
+use super::{envelope::CachedRowSchema, keys};
+
+/// Maximum bytes of a schema per register.
+const PART_BYTES: usize = 60 << 10;
+
+/// The row schemas of one buffer stream.
+pub(crate) struct BufferRowSchemas {
+    log: Log,
+    stream: Text,
+    cache: Mutex<HashMap<u64, Arc<CachedRowSchema>>>,
+}
+
+impl BufferRowSchemas {
+    pub(crate) fn new(log: Log, stream: Text) -> Self {
+        Self {
+            log,
+            stream,
+            cache: Mutex::default(),
+        }
+    }
+
+    /// Returns the schemas of `messages` that are not in the log yet.
+    pub(crate) fn missing<'a>(&self, messages: &'a [Message]) -> Vec<&'a Arc<RowSchema>> {
+        let mut seen: Vec<&Arc<RowSchema>> = Vec::new();
+        let mut last: Option<&Arc<RowSchema>> = None;
+        for schema in messages
+            .iter()
+            .filter_map(|message| Some(message.row()?.shape()))
+        {
+            if last.is_some_and(|last| Arc::ptr_eq(last, schema)) {
+                continue;
+            }
+            last = Some(schema);
+            if !seen.iter().any(|seen| seen.id() == schema.id()) {
+                seen.push(schema);
+            }
+        }
+        let name = |schema: &RowSchema| keys::shape(&self.stream, schema.id(), 0);
+        seen.retain(|schema| self.log.register(&name(schema)).is_none());
+        seen
+    }
+
+    /// Adds a schema to the batch that holds its first rows.
+    pub(crate) fn put(&self, schema: &RowSchema, batch: &mut Batch) {
+        // A schema holds only names, numbers and flags, so serialization cannot fail.
+        let text = serde_json::to_vec(schema).unwrap_or_default();
+        for (part, bytes) in text.chunks(PART_BYTES).enumerate() {
+            batch.set(&keys::shape(&self.stream, schema.id(), part), bytes);
+        }
+    }
+
+    /// Returns a lookup function that caches the last schema, since consecutive rows usually share
+    /// one.
+    pub(crate) fn finder(&self) -> impl Fn(u64) -> Option<Arc<CachedRowSchema>> {
+        let last = RefCell::new(None::<(u64, Arc<CachedRowSchema>)>);
+        move |id| {
+            let mut last = last.borrow_mut();
+            if last.as_ref().is_none_or(|(last_id, _)| *last_id != id) {
+                *last = self.find(id).map(|found| (id, found));
+            }
+            last.as_ref().map(|(_, found)| found.clone())
+        }
+    }
+
+    /// Returns the schema with the given ID.
+    pub(crate) fn find(&self, id: u64) -> Option<Arc<CachedRowSchema>> {
+        let mut cached = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(cached) = cached.get(&id) {
+            return Some(cached.clone());
+        }
+        let mut text = Vec::new();
+        for part in 0.. {
+            match self.log.register(&keys::shape(&self.stream, id, part)) {
+                Some(bytes) => text.extend_from_slice(&bytes),
+                None => break,
+            }
+        }
+        let found =
+            CachedRowSchema::new(Arc::new(serde_json::from_slice::<RowSchema>(&text).ok()?));
+        cached.insert(id, found.clone());
+        Some(found)
+    }
+}
+
+/// Adds to `batch` the removal of all schemas of a stream that holds no rows.
+pub(crate) fn remove_all(log: &Log, stream: &str, batch: &mut Batch) {
+    for (name, _) in log.registers(&keys::shapes(stream)) {
+        batch.unset(&name);
+    }
+}

@@ -1,0 +1,31 @@
+//! Validates a workflow definition, `{workflow, sources, sinks}`, and turns it into a plan.
+//!
+//! All errors are reported together, each with its JSON pointer. Go Hermod keys that do not affect
+//! data are kept with a warning, keys for unimplemented features are rejected, and any other
+//! unknown key is an error.
+//!
+//! A definition can also be tried without running it: with one message ([`dry_run`]), or with the
+//! tests that it contains ([`workflow_tests`]).
+
+mod connector;
+mod definition;
+mod delivery;
+mod dry_run;
+mod graph;
+mod group;
+mod keys;
+mod lanes;
+mod lookup_source;
+mod notes;
+mod preview;
+mod retention;
+mod schema;
+mod workflow;
+mod workflow_tests;
+
+pub use definition::check;
+pub use dry_run::{DryRunOutput, DryRunStep, DryRunTrace, trace};
+pub use workflow_tests::{TestOutcome, WorkflowTestResults, run_tests};
+
+#[cfg(test)]
+pub(crate) mod tests;

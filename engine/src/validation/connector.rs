@@ -1,0 +1,396 @@
+//! Parses the sources and sinks of a workflow definition.
+
+use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
+use serde_json::{Map, Value};
+
+use super::{delivery::delivery, keys, lanes};
+use crate::{
+    graph::{DECODE, ENCODE},
+    plan::{
+        ConnectorCatalog, DeliveryPlan, DocumentSection, SinkPlan, SourcePlan, ValidationReport,
+        escape,
+        extra_settings::{
+            LANES, ON_OVERSIZED, ON_TABLE_EVENT, OVERSIZED_OPTIONS, RATE_LIMIT, TABLE_EVENT_OPTIONS,
+        },
+        is_empty,
+    },
+};
+
+/// Maximum ID length in bytes. IDs are part of stream names in the log.
+const ID_BYTES_MAX: usize = 100;
+
+/// Validates an ID, which is used in stream names, file names, labels and URLs.
+pub(super) fn check_id(id: &str, pointer: &str, report: &mut ValidationReport) {
+    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let has_valid_start = id.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if id.len() > ID_BYTES_MAX || !has_valid_start || !id.chars().all(allowed) {
+        let message = format!(
+            "ID `{id}` is invalid; use up to {ID_BYTES_MAX} letters, digits, `-`, `_` or `.`, \
+             starting with a letter or digit"
+        );
+        report.error(pointer, message);
+    }
+}
+
+/// A source or sink in the definition, with its plan if it is valid.
+pub(super) struct DeclaredConnector<T> {
+    pub(super) id: String,
+    pub(super) pointer: String,
+    pub(super) plan: Option<T>,
+    /// Settings passed on to the step that refers to it.
+    pub(super) step_settings: Map<String, Value>,
+}
+
+/// Parses the sources.
+pub(super) fn sources(
+    root: &mut DocumentSection<'_>,
+    catalog: &ConnectorCatalog,
+    report: &mut ValidationReport,
+) -> Vec<DeclaredConnector<SourcePlan>> {
+    let kinds = catalog.sources.iter();
+    let kinds: Vec<_> = kinds
+        .map(|entry| (entry.spec.kind, entry.is_built()))
+        .collect();
+    let mut found = Vec::new();
+    for mut section in root
+        .sections("sources", report)
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
+        let common = ConnectorFields::read(&mut section, "source", &kinds, report);
+        let entry = common.as_ref().and_then(|common| {
+            let mut entries = catalog.sources.iter();
+            entries.find(|entry| entry.is_built() && entry.spec.kind == common.kind)
+        });
+        if entry.is_some_and(|entry| entry.push.is_some()) {
+            warn_of_push_state(&mut section, report);
+        }
+        let mut node = format(
+            &mut section,
+            DECODE,
+            |settings| hermod_formats::decoder(settings).map(drop),
+            report,
+        );
+        choice(
+            &mut section,
+            ON_OVERSIZED,
+            OVERSIZED_OPTIONS,
+            &mut node,
+            report,
+        );
+        section.check_unread_keys(&keys::SOURCE, report);
+        let Some(mut common) = common else { continue };
+        if let Some(entry) = entry {
+            remove_empty_secrets(&mut common.config, &entry.schema());
+            warn_of_embedded_references(&common.config, &section.at("config"), report);
+        }
+        let config = Value::Object(common.config);
+        let opener =
+            entry.and_then(|entry| configured(entry.configure(&config), section.pointer(), report));
+        if let Some(SourceOpener::Push {
+            warning: Some(warning),
+            ..
+        }) = &opener
+        {
+            report.warn(section.at("config"), warning.clone());
+        }
+        let plan = entry.zip(opener).map(|(entry, opener)| SourcePlan {
+            id: Text::from(common.id),
+            node: Text::new(),
+            kind: entry.spec.kind,
+            rereadable: entry.spec.rereadable && entry.push.is_none(),
+            opener,
+        });
+        add(
+            &mut found,
+            "source",
+            common.id,
+            &section,
+            (plan, node),
+            report,
+        );
+    }
+    found
+}
+
+/// Valid range of a sink's rate limit, in messages per second.
+const RATE_LIMIT_RANGE: std::ops::RangeInclusive<u64> = 1..=10_000_000;
+
+/// Parses the sinks. `defaults` are the workflow-level delivery settings.
+pub(super) fn sinks(
+    root: &mut DocumentSection<'_>,
+    catalog: &ConnectorCatalog,
+    defaults: &DeliveryPlan,
+    report: &mut ValidationReport,
+) -> Vec<DeclaredConnector<SinkPlan>> {
+    let kinds = catalog.sinks.iter();
+    let kinds: Vec<_> = kinds
+        .map(|entry| (entry.spec.kind, entry.is_built()))
+        .collect();
+    let mut found = Vec::new();
+    for mut section in root
+        .sections("sinks", report)
+        .into_iter()
+        .flatten()
+        .flatten()
+    {
+        let common = ConnectorFields::read(&mut section, "sink", &kinds, report);
+        let entry = common.as_ref().and_then(|common| {
+            let mut entries = catalog.sinks.iter();
+            entries.find(|entry| entry.is_built() && entry.spec.kind == common.kind)
+        });
+        let mut defaults = defaults.clone();
+        if let Some(size) = entry.and_then(SinkEntry::batch) {
+            (defaults.batch.messages, defaults.batch.bytes) = (size.messages, size.bytes);
+        }
+        let mut delivery = delivery(&mut section, &defaults, report);
+        let mut node = format(
+            &mut section,
+            ENCODE,
+            |settings| hermod_formats::encoder(settings).map(drop),
+            report,
+        );
+        choice(
+            &mut section,
+            ON_TABLE_EVENT,
+            TABLE_EVENT_OPTIONS,
+            &mut node,
+            report,
+        );
+        if let Some(limit) = section.number(RATE_LIMIT, RATE_LIMIT_RANGE, report) {
+            node.insert(RATE_LIMIT.to_owned(), limit.into());
+            // A batch never exceeds one second's worth of messages.
+            let max = usize::try_from(limit).unwrap_or(usize::MAX);
+            delivery.batch.messages = delivery.batch.messages.min(max);
+        }
+        if let Some(count) = section.number(LANES, lanes::COUNT_RANGE, report) {
+            node.insert(LANES.to_owned(), count.into());
+        }
+        section.check_unread_keys(&keys::SINK, report);
+        let Some(mut common) = common else { continue };
+        let factory = entry.and_then(|entry| {
+            let complete = reject_misplaced_keys(&mut common.config, entry, &section, report);
+            remove_empty_secrets(&mut common.config, &entry.schema());
+            warn_of_embedded_references(&common.config, &section.at("config"), report);
+            let config = Value::Object(common.config);
+            let factory = configured(entry.configure(&config), section.pointer(), report);
+            factory.filter(|_| complete)
+        });
+        let plan = entry.zip(factory).map(|(entry, factory)| SinkPlan {
+            id: Text::from(common.id),
+            kind: entry.spec.kind,
+            factory,
+            delivery,
+        });
+        add(
+            &mut found,
+            "sink",
+            common.id,
+            &section,
+            (plan, node),
+            report,
+        );
+    }
+    found
+}
+
+/// Parses a two-valued option into the step settings.
+fn choice(
+    section: &mut DocumentSection<'_>,
+    key: &'static str,
+    options: [&'static str; 2],
+    node: &mut Map<String, Value>,
+    report: &mut ValidationReport,
+) {
+    if let Some(word) = section.one_of(key, &options.map(|word| (word, word)), report) {
+        node.insert(key.to_owned(), word.into());
+    }
+}
+
+/// Parses the decoding or encoding options into step settings, which are empty if the options are
+/// invalid.
+fn format(
+    section: &mut DocumentSection<'_>,
+    key: &'static str,
+    check: fn(&Map<String, Value>) -> Result<(), ConfigProblems>,
+    report: &mut ValidationReport,
+) -> Map<String, Value> {
+    let (at, mut node) = (section.at(key), Map::new());
+    match section.value(key) {
+        None => {}
+        Some(Value::Object(settings)) => match check(settings) {
+            Ok(()) => {
+                node.insert(key.to_owned(), Value::Object(settings.clone()));
+            }
+            Err(problems) => report.problems.add_below(&at, problems),
+        },
+        Some(_) => report.error(at, "must be an object of the form `{format: …}`"),
+    }
+    node
+}
+
+/// Warns about `state` on a push source. Go Hermod stores state for every source, but a push source
+/// has no position to import.
+fn warn_of_push_state(section: &mut DocumentSection<'_>, report: &mut ValidationReport) {
+    if section.value("state").is_some_and(|state| !is_empty(state)) {
+        let message = "`state` is ignored because a push source has no position";
+        report.warn(section.at("state"), message);
+    }
+}
+
+/// Warns about strings such as `Bearer ${env:TOKEN}`, which are sent literally. The warning omits
+/// the string because it may be a secret (I10).
+fn warn_of_embedded_references(
+    config: &Map<String, Value>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) {
+    for (key, value) in config {
+        let pointer = format!("{pointer}/{}", escape(key));
+        match value {
+            Value::Object(nested) => warn_of_embedded_references(nested, &pointer, report),
+            // Headers may be given as `NAME:VALUE,…`, where a whole value can be a reference.
+            Value::String(_) if matches!(key.as_str(), "headers" | "parameters") => {}
+            Value::String(text)
+                if (text.contains("${env:") || text.contains("${file:"))
+                    && hermod_sdk::Secret::new(text).literal().is_some() =>
+            {
+                let message = "a reference is resolved only if it is the entire value of a secret; this \
+                 string is used literally";
+                report.warn(pointer, message);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Removes the empty secrets that Go Hermod exports. A required secret is kept so that it gets
+/// reported.
+fn remove_empty_secrets(config: &mut Map<String, Value>, schema: &Value) {
+    let required = schema["required"].as_array();
+    config.retain(|key, value| {
+        let secret = schema["properties"][key]["x-secret"] == true;
+        let is_required = required.is_some_and(|names| names.iter().any(|name| name == key));
+        !(secret && !is_required && value.as_str() == Some(""))
+    });
+}
+
+fn add<T>(
+    found: &mut Vec<DeclaredConnector<T>>,
+    role: &str,
+    id: &str,
+    section: &DocumentSection<'_>,
+    (plan, node): (Option<T>, Map<String, Value>),
+    report: &mut ValidationReport,
+) {
+    if found.iter().any(|candidate| candidate.id == id) {
+        report.error(
+            section.at("id"),
+            format!("{role} `{id}` is defined more than once"),
+        );
+    }
+    found.push(DeclaredConnector {
+        id: id.to_owned(),
+        pointer: section.pointer().to_owned(),
+        plan,
+        step_settings: node,
+    });
+}
+
+fn configured<T>(
+    result: Result<T, ConfigProblems>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) -> Option<T> {
+    match result {
+        Ok(configured) => Some(configured),
+        Err(problems) => {
+            report
+                .problems
+                .add_below(&format!("{pointer}/config"), problems);
+            None
+        }
+    }
+}
+
+/// Removes and reports keys in a sink's `config` that belong next to it. Returns true if there were
+/// none.
+fn reject_misplaced_keys(
+    config: &mut Map<String, Value>,
+    entry: &SinkEntry,
+    section: &DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> bool {
+    let schema = entry.schema();
+    let mut complete = true;
+    for (key, advice) in keys::MOVED_FROM_SINK {
+        let is_connector_key = schema
+            .pointer(&format!("/properties/{}", escape(key)))
+            .is_some();
+        if !is_connector_key && config.shift_remove(*key).is_some() {
+            report.error(format!("{}/{key}", section.at("config")), *advice);
+            complete = false;
+        }
+    }
+    complete
+}
+
+/// Fields shared by sources and sinks.
+struct ConnectorFields<'a> {
+    id: &'a str,
+    kind: &'a str,
+    config: Map<String, Value>,
+}
+
+impl<'a> ConnectorFields<'a> {
+    /// `kinds` lists all known types, each with whether it is built into this binary.
+    fn read(
+        section: &mut DocumentSection<'a>,
+        role: &str,
+        kinds: &[(&str, bool)],
+        report: &mut ValidationReport,
+    ) -> Option<Self> {
+        let name = section.text("name", report);
+        let id = section.text("id", report).or(name);
+        match id {
+            Some(id) => check_id(id, &section.at("id"), report),
+            None => report.error(section.pointer(), "`id` is missing"),
+        }
+        if section.flag("active", report) == Some(false) {
+            let message =
+                format!("`active` has no effect on a {role}; set it on the workflow instead");
+            report.warn(section.at("active"), message);
+        }
+        let kind = section.required("type", report);
+        if let Some(message) = kind.and_then(|kind| unavailable_reason(kind, role, kinds)) {
+            report.error(section.at("type"), message);
+        }
+        let config = section.map("config", report);
+        Some(Self {
+            id: id?,
+            kind: kind?,
+            config: config?,
+        })
+    }
+}
+
+/// Returns why a connector type cannot be used, or `None` if it can.
+fn unavailable_reason(kind: &str, role: &str, kinds: &[(&str, bool)]) -> Option<String> {
+    match kinds.iter().find(|(candidate, _)| *candidate == kind) {
+        Some((_, true)) => None,
+        Some((_, false)) => Some(format!(
+            "`{kind}` is a known type, but it is not built into this binary"
+        )),
+        None => {
+            let suggestion = nearest(kind, kinds.iter().map(|(candidate, _)| *candidate))
+                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+            let built = kinds.iter().filter(|(_, is_built)| *is_built);
+            let built: Vec<_> = built.map(|(candidate, _)| *candidate).collect();
+            let built = built.join("`, `");
+            Some(format!(
+                "unknown {role} type `{kind}`{suggestion}; available types are `{built}`"
+            ))
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! Validates a complete workflow definition.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+};
+
+use hermod_sdk::{ConfigProblem, ConfigProblems, SourceOpener, Text};
+use serde_json::Value;
+
+use super::{
+    connector::{self, DeclaredConnector},
+    graph::DraftGraph,
+    group, lookup_source, schema,
+    workflow::{self, WorkflowSettings},
+};
+use crate::{
+    graph::{self, SinkSet},
+    ingest::merged_source::{MergedSourceFactory, MergedSourceMember},
+    plan::{
+        BufferPlan, ConnectorCatalog, DeliveryPlan, DocumentSection, GraphDocument, SinkPlan,
+        SourcePlan, UnparsedKeys, ValidatedWorkflow, ValidationReport, WorkflowPlan,
+        extra_settings::{BUFFER_SINK, DEAD_LETTER_SINK},
+    },
+};
+
+/// Pointers to the keys that refer to sinks outside the graph.
+const DEAD_LETTER_POINTER: &str = "/workflow/dead_letter_sink_id";
+const BUFFER_POINTER: &str = "/workflow/buffer/sink_id";
+
+/// Validates a `{workflow, sources, sinks}` bundle without performing I/O.
+///
+/// # Errors
+/// Returns all problems at once, each with its JSON pointer.
+pub fn check(
+    bundle: &Value,
+    catalog: &ConnectorCatalog,
+) -> Result<ValidatedWorkflow, ConfigProblems> {
+    let (checked, unknown_keys) = ValidatedWorkflow::ignoring_unknown_keys(bundle, catalog);
+    if unknown_keys.is_empty() {
+        return checked;
+    }
+    let mut problems = checked.err().unwrap_or_default();
+    for key in unknown_keys {
+        problems.add(key.pointer, key.message);
+    }
+    Err(problems)
+}
+
+impl ValidatedWorkflow {
+    /// Validates a bundle like [`validate`], but returns unknown keys in step configurations
+    /// separately instead of rejecting them. Earlier releases ignored such keys, and the workflows
+    /// they stored must keep running.
+    pub fn ignoring_unknown_keys(
+        bundle: &Value,
+        catalog: &ConnectorCatalog,
+    ) -> (Result<Self, ConfigProblems>, Vec<ConfigProblem>) {
+        let mut report = ValidationReport::default();
+        let checked = match plan(bundle, catalog, &mut report) {
+            Some(plan) if report.problems.is_empty() => Ok(Self {
+                plan,
+                warnings: report.warnings,
+            }),
+            _ => Err(report.problems),
+        };
+        (checked, report.unknown_keys)
+    }
+}
+
+/// Builds the plan, or adds the reasons it cannot be built to `report`.
+fn plan(
+    bundle: &Value,
+    catalog: &ConnectorCatalog,
+    report: &mut ValidationReport,
+) -> Option<WorkflowPlan> {
+    let mut root = DocumentSection::new(bundle, "", report)?;
+    let workflow = root.value("workflow");
+    if workflow.is_none() {
+        let message = "`workflow` is missing; a bundle has the form `{workflow, sources, sinks}`";
+        report.error("", message);
+    }
+    let schemas = schema::read_bundled(&mut root, report);
+    let section = workflow.and_then(|value| DocumentSection::new(value, "/workflow", report));
+    let head = section.map(|mut section| workflow::read(&mut section, &schemas, report));
+    let defaults = head
+        .as_ref()
+        .map_or_else(DeliveryPlan::default, |head| head.delivery.clone());
+    let sources = connector::sources(&mut root, catalog, report);
+    let sinks = connector::sinks(&mut root, catalog, &defaults, report);
+    root.check_unread_keys(&UnparsedKeys::NONE, report);
+    assemble(head?, &sources, sinks, report)
+}
+
+fn assemble(
+    mut head: WorkflowSettings,
+    sources: &[DeclaredConnector<SourcePlan>],
+    sinks: Vec<DeclaredConnector<SinkPlan>>,
+    report: &mut ValidationReport,
+) -> Option<WorkflowPlan> {
+    let mut draft = head.graph.take()?;
+    draft.find_unknown_keys(report);
+    draft.apply_connector_settings("source", sources);
+    draft.apply_connector_settings("sink", &sinks);
+    draft.apply_workflow_settings(&head.custom);
+    let setting = |key: &str| head.custom.get(key).and_then(Value::as_str);
+    let auxiliary = [
+        (setting(DEAD_LETTER_SINK), DEAD_LETTER_POINTER),
+        (setting(BUFFER_SINK), BUFFER_POINTER),
+    ];
+    let auxiliary = auxiliary.map(|(id, pointer)| id.map(|id| (id, pointer)));
+    let auxiliary: Vec<_> = auxiliary.into_iter().flatten().collect();
+    let pointers = sinks.iter();
+    let pointers = pointers.map(|listed| (listed.id.clone(), listed.pointer.clone()));
+    let pointers: Vec<_> = pointers.collect();
+    let mut used = used_sinks(&draft, sinks, &auxiliary, report);
+    let lookups = lookup_source::lookup_sources(&draft, sources, report);
+    let sharded = (&used.plans[..], &pointers[..]);
+    head.sharding.apply(&mut draft, sharded, report);
+    let source = used_source(&draft, sources, report);
+    let graph = draft.check(&used.ids, report);
+    if let Some(graph) = &graph {
+        check_stateful_operators(graph, &used.ids, head.buffer, report);
+    }
+    for plan in &used.plans {
+        head.require.check(plan, report);
+    }
+    let acknowledge = head.level(
+        source.as_ref().is_none_or(|source| source.rereadable),
+        report,
+    );
+    used.plans.extend(used.auxiliary);
+    used.plans.extend(lookups);
+    Some(WorkflowPlan {
+        acknowledge,
+        id: head.id?,
+        name: head.name?,
+        active: head.active,
+        buffer: head.buffer,
+        source: source?,
+        sinks: used.plans,
+        graph: graph?,
+    })
+}
+
+/// Rejects stateful operators that have no durable buffer for their state, or whose ID collides
+/// with a sink's.
+fn check_stateful_operators(
+    graph: &GraphDocument,
+    sinks: &[Text],
+    buffer: BufferPlan,
+    report: &mut ValidationReport,
+) {
+    for node in &graph.nodes {
+        let Some(kind) = graph::stateful_kind(&node.kind) else {
+            continue;
+        };
+        if matches!(buffer, BufferPlan::Ring { .. }) {
+            let message = format!(
+                "step `{}` has state that must survive a restart, but a `ring` buffer is in memory; use `file`",
+                node.id
+            );
+            report.error("/workflow/buffer/type", message);
+        }
+        if sinks.iter().any(|sink| **sink == *node.id) {
+            let message = format!(
+                "`{}` is also the ID of a sink; give the `{kind}` step a different ID",
+                node.id
+            );
+            report.error("/workflow/nodes", message);
+        }
+    }
+}
+
+/// Returns the source that the graph's source steps refer to.
+fn used_source(
+    draft: &DraftGraph,
+    sources: &[DeclaredConnector<SourcePlan>],
+    report: &mut ValidationReport,
+) -> Option<SourcePlan> {
+    check_references(draft, "source", sources, report);
+    let references = references(draft, "source");
+    let lookups = lookup_source::source_ids(draft);
+    for listed in sources {
+        if !references.contains(listed.id.as_str()) && !lookups.contains(&listed.id) {
+            let message = format!("source `{}` is not used by any step", listed.id);
+            report.warn(listed.pointer.as_str(), message);
+        }
+    }
+    let plans = draft.steps_of_kind("source").map(|(at, node)| {
+        let listed = sources.iter().find(|listed| listed.id == node.ref_id)?;
+        let plan = SourcePlan {
+            node: Text::from(node.id.as_str()),
+            ..listed.plan.clone()?
+        };
+        Some((at, plan))
+    });
+    let plans = plans.collect::<Option<Vec<_>>>()?;
+    if plans.len() < 2 {
+        return plans.into_iter().next().map(|(_, plan)| plan);
+    }
+    merge_sources(&plans, report)
+}
+
+/// Merges several sources into one.
+fn merge_sources(
+    plans: &[(usize, SourcePlan)],
+    report: &mut ValidationReport,
+) -> Option<SourcePlan> {
+    let (mut members, mut pushed) = (Vec::new(), Vec::new());
+    let mut paths = HashMap::new();
+    for (nth, (at, plan)) in plans.iter().enumerate() {
+        let pointer = format!("/workflow/nodes/{at}");
+        if plans[..nth].iter().any(|(_, before)| before.id == plan.id) {
+            let message = format!(
+                "source `{}` is already used by another step; add more edges from that step instead",
+                plan.id
+            );
+            report.error(&*pointer, message);
+        }
+        let factory = match &plan.opener {
+            SourceOpener::Pull(factory) => factory,
+            SourceOpener::Push { protocol, open, .. } => {
+                // A source that cannot be opened reports its error when the workflow starts.
+                let path = open()
+                    .ok()
+                    .map(|source| (*protocol, source.path().to_owned()));
+                let other = path.and_then(|path| paths.insert(path, &plan.id));
+                if let Some(other) = other {
+                    let message = format!("source `{}` has the same path as `{other}`", plan.id);
+                    report.error(pointer, message);
+                }
+                pushed.push((plan.node.clone(), plan.opener.clone()));
+                continue;
+            }
+        };
+        members.push(MergedSourceMember {
+            id: plan.id.clone(),
+            node: plan.node.clone(),
+            factory: factory.clone(),
+        });
+    }
+    let (_, first) = plans.first()?;
+    Some(SourcePlan {
+        opener: SourceOpener::Pull(Arc::new(MergedSourceFactory::new(members, pushed))),
+        rereadable: plans.iter().all(|(_, plan)| plan.rereadable),
+        ..first.clone()
+    })
+}
+
+/// The sinks that the workflow refers to.
+struct UsedSinks {
+    /// IDs of the sinks in the graph, in definition order.
+    ids: Vec<Text>,
+    /// Plans of those that are valid.
+    plans: Vec<SinkPlan>,
+    /// The dead-letter sink and the remote buffer sink. They are not in the graph, and follow the
+    /// other sinks in the plan.
+    auxiliary: Vec<SinkPlan>,
+}
+
+fn used_sinks(
+    draft: &DraftGraph,
+    sinks: Vec<DeclaredConnector<SinkPlan>>,
+    auxiliary: &[(&str, &str)],
+    report: &mut ValidationReport,
+) -> UsedSinks {
+    check_references(draft, "sink", &sinks, report);
+    let references = references(draft, "sink");
+    for (at, (id, pointer)) in auxiliary.iter().enumerate() {
+        if !sinks.iter().any(|listed| listed.id == *id) {
+            report.error(*pointer, format!("sink `{id}` does not exist"));
+        } else if references.contains(id) || auxiliary[..at].iter().any(|(other, _)| other == id) {
+            let message =
+                format!("sink `{id}` is already in use; this setting requires a dedicated sink");
+            report.error(*pointer, message);
+        }
+    }
+    let others = auxiliary.iter().map(|(id, _)| *id);
+    let in_use = references.iter().copied().chain(others).collect();
+    let sinks = group::bind(sinks, &in_use, report);
+    let mut used = UsedSinks {
+        ids: Vec::new(),
+        plans: Vec::new(),
+        auxiliary: Vec::new(),
+    };
+    for listed in sinks {
+        if references.contains(listed.id.as_str()) {
+            used.ids.push(Text::from(listed.id));
+            used.plans.extend(listed.plan);
+        } else if auxiliary.iter().any(|(id, _)| *id == listed.id) {
+            used.auxiliary.extend(listed.plan);
+        } else {
+            let message = format!("sink `{}` is not used by any step", listed.id);
+            report.warn(listed.pointer, message);
+        }
+    }
+    if used.ids.len() > SinkSet::MAX {
+        let (count, max) = (used.ids.len(), SinkSet::MAX);
+        report.error(
+            "/sinks",
+            format!("the workflow has {count} sinks, but the maximum is {max}"),
+        );
+        used.ids.truncate(SinkSet::MAX);
+    }
+    used
+}
+
+/// Returns the IDs that steps of the given type refer to.
+fn references<'a>(draft: &'a DraftGraph, kind: &'a str) -> HashSet<&'a str> {
+    draft
+        .steps_of_kind(kind)
+        .map(|(_, node)| node.ref_id.as_str())
+        .collect()
+}
+
+/// Rejects steps that refer to an undefined source or sink.
+fn check_references<T>(
+    draft: &DraftGraph,
+    kind: &str,
+    listed: &[DeclaredConnector<T>],
+    report: &mut ValidationReport,
+) {
+    let defined: HashSet<&str> = listed.iter().map(|one| one.id.as_str()).collect();
+    for (at, node) in draft.steps_of_kind(kind) {
+        let reference = node.ref_id.as_str();
+        if !reference.is_empty() && !defined.contains(reference) {
+            let message = format!("{kind} `{reference}` does not exist");
+            report.error(format!("/workflow/nodes/{at}/ref_id"), message);
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Dry run of one message through a workflow's graph, evaluated exactly as the dispatcher would.
+
+use hermod_sdk::{ConfigProblems, Message, Text};
+use serde_json::Value;
+
+use super::{
+    keys::TESTS,
+    preview::{PreviewGraph, compile_preview},
+    workflow_tests::answers,
+};
+use crate::{
+    graph::{EvaluationOutput, GraphObserver, SinkSet},
+    observe::preview::MessagePreview,
+    primitives::clock,
+};
+
+/// Maximum number of steps and outputs combined. A graph can visit a step once per copy of the
+/// message (I9).
+const EVENTS_MAX: usize = 4_000;
+
+/// Maximum payload bytes passed to steps, which is about one second of work (I9).
+const WORK_BYTES_MAX: usize = 64 << 20;
+
+/// Maximum bytes of message previews to keep (I9).
+const PREVIEW_BYTES_MAX: usize = 8 << 20;
+
+/// The path of a message through a graph.
+#[derive(Clone, Debug, Default)]
+pub struct DryRunTrace {
+    /// Every step invocation, in order.
+    pub steps: Vec<DryRunStep>,
+    /// IDs of the sinks that the message reached.
+    pub sinks: Vec<Text>,
+    /// Whether the trace was cut short.
+    pub more: bool,
+}
+
+/// One invocation of a step.
+#[derive(Clone, Debug)]
+pub struct DryRunStep {
+    /// ID of the step.
+    pub node: Text,
+    /// Type of the step.
+    pub kind: &'static str,
+    /// JSON pointer to the step, `/workflow/nodes/…`.
+    pub pointer: String,
+    /// The input message.
+    pub input: MessagePreview,
+    /// The emitted messages, once for each edge taken.
+    pub outputs: Vec<DryRunOutput>,
+    /// Why the step failed on the message.
+    pub failure: Option<String>,
+}
+
+/// A message emitted by a step.
+#[derive(Clone, Debug)]
+pub struct DryRunOutput {
+    /// The edge that the message takes, or `None` if its path ends here.
+    pub edge: Option<Text>,
+    /// The branch, if the step has several.
+    pub branch: Option<&'static str>,
+    /// The message.
+    pub message: MessagePreview,
+}
+
+/// Validates a message against the workflow's schema and traces it through the `nodes` and `edges`.
+/// Sources and sinks need not exist, and steps that do not lead to a sink yet are evaluated too.
+/// Nothing is written.
+///
+/// # Errors
+/// Returns all validation errors of the graph, with pointers under `/workflow/…`.
+pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, ConfigProblems> {
+    if message.ingest_time_ms == 0 {
+        message.ingest_time_ms = clock::now_ms();
+    }
+    let sketch = compile_preview(workflow)?;
+    let mut recorder = DryRunRecorder {
+        sketch: &sketch,
+        trace: DryRunTrace::default(),
+        current_step: 0,
+        events: 0,
+        work_bytes: 0,
+        preview_budget: PREVIEW_BYTES_MAX,
+    };
+    // Treat all terminal steps as one sink.
+    let (sinks, mut out) = (SinkSet::all(1), EvaluationOutput::default());
+    let graph = &sketch.graph;
+    // No lookups are performed; their results come from the workflow's tests.
+    let tests = workflow.get(TESTS).and_then(Value::as_array);
+    let responses = tests.into_iter().flatten();
+    let responses = responses.filter_map(|test| test.get("answers")?.as_object());
+    out.lookups = answers::lookup_results(responses, graph);
+    graph.enter((message, false), sinks, &mut out, &mut recorder);
+    Ok(DryRunTrace {
+        more: out.is_unfinished(),
+        ..recorder.trace
+    })
+}
+
+struct DryRunRecorder<'a> {
+    sketch: &'a PreviewGraph,
+    trace: DryRunTrace,
+    /// Index of the step that is currently emitting.
+    current_step: usize,
+    events: usize,
+    work_bytes: usize,
+    preview_budget: usize,
+}
+
+impl DryRunRecorder<'_> {
+    fn preview(&mut self, message: &Message) -> MessagePreview {
+        self.events += 1;
+        let preview =
+            MessagePreview::of(message, MessagePreview::BYTES_MAX.min(self.preview_budget));
+        self.preview_budget = self.preview_budget.saturating_sub(preview.message.size());
+        preview
+    }
+}
+
+impl GraphObserver for DryRunRecorder<'_> {
+    fn on_input(&mut self, node: usize, message: &Message) {
+        self.work_bytes += message.payload.size();
+        let info = &self.sketch.graph.steps()[node];
+        if info.sink.is_some() {
+            let id = &self.sketch.references[node];
+            if !id.is_empty() && !self.trace.sinks.contains(id) {
+                self.trace.sinks.push(id.clone());
+            }
+        } else {
+            // Only non-sink steps become current, because sinks are visited between the outputs of
+            // the preceding step.
+            self.current_step = self.trace.steps.len();
+        }
+        let input = self.preview(message);
+        self.trace.steps.push(DryRunStep {
+            node: info.id.clone(),
+            kind: info.kind,
+            pointer: format!("/workflow/nodes/{}", self.sketch.original_indexes[node]),
+            input,
+            outputs: Vec::new(),
+            failure: None,
+        });
+    }
+
+    fn on_error(&mut self, _: usize, reason: &str) {
+        self.trace.steps[self.current_step].failure = Some(reason.to_owned());
+    }
+
+    fn on_output(&mut self, branch: &'static str, message: &Message) {
+        let message = self.preview(message);
+        self.trace.steps[self.current_step]
+            .outputs
+            .push(DryRunOutput {
+                edge: None,
+                branch: (!branch.is_empty()).then_some(branch),
+                message,
+            });
+    }
+
+    fn on_edge(&mut self, edge: usize, _: usize, message: &Message) {
+        let edge = Some(self.sketch.graph.edges()[edge].clone());
+        let Some(last) = self.trace.steps[self.current_step].outputs.last_mut() else {
+            return;
+        };
+        if last.edge.is_none() {
+            last.edge = edge;
+            return;
+        }
+        let branch = last.branch;
+        let message = self.preview(message);
+        self.trace.steps[self.current_step]
+            .outputs
+            .push(DryRunOutput {
+                edge,
+                branch,
+                message,
+            });
+    }
+
+    fn should_continue(&self) -> bool {
+        self.events < EVENTS_MAX && self.work_bytes < WORK_BYTES_MAX
+    }
+}

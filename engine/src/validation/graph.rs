@@ -1,0 +1,293 @@
+//! Parses the steps and edges of a definition, and validates the graph that they form.
+
+use hermod_sdk::{LookupQuery, Text};
+use serde_json::{Map, Value};
+
+use super::{
+    connector::DeclaredConnector,
+    keys,
+    notes::{self, GraphWithoutNotes},
+};
+use crate::{
+    graph::{self, CompiledGraph, DECODE, ENCODE, GraphTarget},
+    plan::{
+        DocumentSection, EdgeDocument, GraphDocument, StepDocument, ValidationReport, check_label,
+        extra_settings::{
+            LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, WORKFLOW_SETTINGS,
+        },
+    },
+};
+
+/// A workflow graph that has been parsed but not yet validated.
+pub(super) struct DraftGraph(GraphWithoutNotes);
+
+/// Parses a workflow's `nodes` and `edges`.
+pub(super) fn read(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<DraftGraph> {
+    read_with(section, step_with_reference, report)
+}
+
+/// Parses the `nodes` and `edges` of a workflow whose sources and sinks may not be defined yet.
+pub(super) fn read_sketch(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<DraftGraph> {
+    read_with(section, node, report)
+}
+
+fn read_with(
+    section: &mut DocumentSection<'_>,
+    node: fn(&mut DocumentSection<'_>, &mut ValidationReport) -> Option<StepDocument>,
+    report: &mut ValidationReport,
+) -> Option<DraftGraph> {
+    let nodes = section.list("nodes", node, report);
+    let edges = section.list("edges", edge, report);
+    Some(DraftGraph(GraphWithoutNotes::new(nodes?, edges?, report)))
+}
+
+impl DraftGraph {
+    /// Copies the settings next to each connector's `config` into the steps that refer to it, so
+    /// that a backlog is decoded and encoded with the settings it was accepted under.
+    pub(super) fn apply_connector_settings<T>(
+        &mut self,
+        kind: &str,
+        listed: &[DeclaredConnector<T>],
+    ) {
+        let nodes = self.0.nodes.iter_mut().flatten();
+        for node in nodes.filter(|node| node.kind == kind) {
+            let connector = listed.iter().find(|listed| listed.id == node.ref_id);
+            node.config.extend(
+                connector
+                    .into_iter()
+                    .flat_map(|connector| connector.step_settings.clone()),
+            );
+        }
+    }
+
+    /// Copies workflow-level settings into the source step.
+    pub(super) fn apply_workflow_settings(&mut self, settings: &Map<String, Value>) {
+        let mut nodes = self.0.nodes.iter_mut().flatten();
+        if let Some(node) = nodes.find(|node| node.kind == "source") {
+            node.config.extend(settings.clone());
+        }
+    }
+
+    /// Updates the configuration of the steps that refer to a sink.
+    pub(super) fn update_sink_steps(
+        &mut self,
+        id: &str,
+        mut change: impl FnMut(&mut Map<String, Value>),
+    ) {
+        let nodes = self.0.nodes.iter_mut().flatten();
+        for node in nodes.filter(|node| node.kind == "sink" && node.ref_id == id) {
+            change(&mut node.config);
+        }
+    }
+
+    /// Returns the successfully parsed steps of a type, with their index in the definition.
+    pub(super) fn steps_of_kind<'a>(
+        &'a self,
+        kind: &'a str,
+    ) -> impl Iterator<Item = (usize, &'a StepDocument)> {
+        let nodes = self.0.nodes.iter().enumerate();
+        nodes.filter_map(move |(at, node)| {
+            let node = node.as_ref().filter(|node| node.kind == kind)?;
+            Some((self.0.original_index(at), node))
+        })
+    }
+
+    /// Returns the queries against lookup sources: the step's index in the definition, the source
+    /// ID, and the query.
+    pub(super) fn lookup_queries(&self) -> impl Iterator<Item = (usize, String, LookupQuery)> {
+        let nodes = self.0.nodes.iter().enumerate();
+        nodes.filter_map(|(at, node)| {
+            let (source, query) = graph::lookup_query(node.as_ref()?)?;
+            Some((self.0.original_index(at), source, query))
+        })
+    }
+
+    /// Records the unknown keys of all steps, whether or not the graph compiles.
+    pub(super) fn find_unknown_keys(&self, report: &mut ValidationReport) {
+        for (at, node) in self.0.nodes.iter().enumerate() {
+            let pointer = format!("/workflow/nodes/{}", self.0.original_index(at));
+            let found = node.iter().flat_map(|node| node.unknown_keys(&pointer));
+            report.unknown_keys.extend(found);
+        }
+    }
+
+    /// Validates the whole graph, or only the individual steps if a step or edge failed to parse.
+    pub(super) fn check(
+        self,
+        sinks: &[Text],
+        report: &mut ValidationReport,
+    ) -> Option<GraphDocument> {
+        let (document, compiled) = self.compile(GraphTarget::Sinks(sinks), report)?;
+        self.0.warn(
+            graph::warnings(&document, GraphTarget::Sinks(sinks)),
+            report,
+        );
+        check_reachability(&document, &compiled, &self.0, report);
+        Some(graph::normalize(&document))
+    }
+
+    /// Maps a step's index in the compiled graph to its index in the definition.
+    pub(super) fn original_index(&self, node: usize) -> usize {
+        self.0.original_index(node)
+    }
+
+    /// Compiles the graph, reporting every error.
+    pub(super) fn compile(
+        &self,
+        goal: GraphTarget<'_>,
+        report: &mut ValidationReport,
+    ) -> Option<(GraphDocument, CompiledGraph)> {
+        let filtered = &self.0;
+        let all_nodes: Option<Vec<_>> = filtered.nodes.iter().cloned().collect();
+        let edges: Option<Vec<_>> = filtered.edges.iter().cloned().collect();
+        let (Some(nodes), Some(edges)) = (all_nodes, edges) else {
+            filtered.report(&graph::check_steps(&filtered.nodes, goal), report);
+            return None;
+        };
+        let document = GraphDocument { nodes, edges };
+        match CompiledGraph::compile(&document, goal) {
+            Ok(compiled) => Some((document, compiled)),
+            Err(problems) => {
+                filtered.report(&problems, report);
+                None
+            }
+        }
+    }
+}
+
+/// Reports unreachable steps and dead ends.
+fn check_reachability(
+    document: &GraphDocument,
+    compiled: &CompiledGraph,
+    filtered: &GraphWithoutNotes,
+    report: &mut ValidationReport,
+) {
+    let nodes = document.nodes.iter().zip(compiled.reachable());
+    for (index, (node, reached)) in nodes.enumerate() {
+        let at = format!("/workflow/nodes/{}", filtered.original_index(index));
+        let (id, kind) = (&node.id, node.kind.as_str());
+        match (reached, kind) {
+            (false, "sink") => {
+                let message =
+                    format!("sink step `{id}` is unreachable, so it delivers nothing to its sink");
+                report.error(at, message);
+            }
+            (false, _) => report.warn(at, format!("step `{id}` is unreachable and has no effect")),
+            (true, "source") if compiled.downstream_sinks(index).is_empty() => {
+                report.error(
+                    at,
+                    "no sink can be reached from this step, so nothing is delivered",
+                );
+            }
+            (true, "source" | "sink") => {}
+            (true, _) if compiled.downstream_sinks(index).is_empty() => {
+                report.warn(
+                    at,
+                    format!("step `{id}` does not lead to a sink, so its messages are dropped"),
+                );
+            }
+            (true, _) => {}
+        }
+    }
+}
+
+/// Parses a step, requiring `ref_id` on source and sink steps.
+fn step_with_reference(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<StepDocument> {
+    let node = node(section, report);
+    let mut text = |key| {
+        section
+            .value(key)
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+    };
+    if let (kind @ ("source" | "sink"), "") = (text("type"), text("ref_id")) {
+        let message =
+            format!("`ref_id` is missing; set it to the ID of the {kind} that this step refers to");
+        report.error(section.at("ref_id"), message);
+    }
+    node
+}
+
+fn node(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<StepDocument> {
+    if section.value("type").and_then(Value::as_str) == Some(notes::KIND) {
+        // Notes are dropped, so their content is not validated.
+        let id = section.text("id", report).unwrap_or_default();
+        return Some(StepDocument {
+            id: id.to_owned(),
+            kind: notes::KIND.to_owned(),
+            ref_id: String::new(),
+            config: Map::new(),
+        });
+    }
+    let id = section.required("id", report);
+    if let Some(id) = id {
+        check_label(id, &section.at("id"), report);
+    }
+    let kind = section.required("type", report);
+    let ref_id = section.text("ref_id", report).unwrap_or_default();
+    let mut config = section.map("config", report);
+    let of_workflow = WORKFLOW_SETTINGS.map(|key| ("source", key, "at the workflow level"));
+    let misplaced = [
+        ("source", DECODE, "next to the source's `config`"),
+        ("source", ON_OVERSIZED, "next to the source's `config`"),
+        ("sink", ENCODE, "next to the sink's `config`"),
+        ("sink", ON_TABLE_EVENT, "next to the sink's `config`"),
+        ("sink", RATE_LIMIT, "next to the sink's `config`"),
+        ("sink", LANES, "next to the sink's `config`"),
+        ("sink", SHARD_KEY, "at the workflow level"),
+    ];
+    for (step_kind, key, location) in misplaced.into_iter().chain(of_workflow) {
+        let config = config.as_mut().filter(|_| kind == Some(step_kind));
+        if config.is_some_and(|config| config.shift_remove(key).is_some()) {
+            let message = format!("belongs {location}, not in the step");
+            report.error(format!("{}/{key}", section.at("config")), message);
+        }
+    }
+    section.check_unread_keys(&keys::NODE, report);
+    Some(StepDocument {
+        id: id?.to_owned(),
+        kind: kind?.to_owned(),
+        ref_id: ref_id.to_owned(),
+        config: config?,
+    })
+}
+
+fn edge(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<EdgeDocument> {
+    let id = section.text("id", report).unwrap_or_default();
+    check_label(id, &section.at("id"), report);
+    let source_id = section.required("source_id", report);
+    let target_id = section.required("target_id", report);
+    let own_label = section.text("label", report).unwrap_or_default();
+    let handle = section.text("source_handle", report).unwrap_or_default();
+    let mut in_config = "";
+    if let Some(mut config) = section.section("config", report) {
+        in_config = config.text("label", report).unwrap_or_default();
+        config.check_unread_keys(&keys::EDGE_CONFIG, report);
+    }
+    if !own_label.is_empty() && !in_config.is_empty() && own_label != in_config {
+        let message = format!("conflicts with `label`, which is `{own_label}`");
+        report.error(format!("{}/label", section.at("config")), message);
+    }
+    section.check_unread_keys(&keys::EDGE, report);
+    Some(EdgeDocument {
+        id: id.to_owned(),
+        source_id: source_id?.to_owned(),
+        target_id: target_id?.to_owned(),
+        label: if own_label.is_empty() {
+            in_config
+        } else {
+            own_label
+        }
+        .to_owned(),
+        source_handle: handle.to_owned(),
+    })
+}

@@ -1,0 +1,49 @@
+//! Compiles the graph and schema of a workflow that is still being edited.
+
+use hermod_sdk::{ConfigProblems, Text};
+use serde_json::{Map, Value};
+
+use super::{graph, schema};
+use crate::{
+    graph::{CompiledGraph, GraphTarget},
+    plan::{DocumentSection, ValidationReport},
+};
+
+/// A graph whose sources and sinks need not exist.
+pub(crate) struct PreviewGraph {
+    pub(crate) graph: CompiledGraph,
+    /// For each step, the source or sink it refers to. May be empty.
+    pub(crate) references: Vec<Text>,
+    /// For each step, its index in the definition.
+    pub(crate) original_indexes: Vec<usize>,
+}
+
+/// Parses only a workflow's `nodes`, `edges` and schema. Referenced schemas must be in its
+/// `schemas`.
+///
+/// # Errors
+/// Returns all problems at once, with pointers under `/workflow/…`.
+pub(crate) fn compile_preview(workflow: &Value) -> Result<PreviewGraph, ConfigProblems> {
+    let mut report = ValidationReport::default();
+    match read(workflow, &mut report) {
+        Some(sketch) if report.problems.is_empty() => Ok(sketch),
+        _ => Err(report.problems),
+    }
+}
+
+fn read(workflow: &Value, report: &mut ValidationReport) -> Option<PreviewGraph> {
+    let mut section = DocumentSection::new(workflow, "/workflow", report)?;
+    let mut draft = graph::read_sketch(&mut section, report)?;
+    let (schemas, mut settings) = (schema::read_bundled(&mut section, report), Map::new());
+    schema::read(&mut section, &schemas, &mut settings, report);
+    draft.apply_workflow_settings(&settings);
+    let (document, graph) = draft.compile(GraphTarget::Anywhere, report)?;
+    let nodes = document.nodes.iter();
+    Some(PreviewGraph {
+        graph,
+        original_indexes: (0..nodes.len())
+            .map(|at| draft.original_index(at))
+            .collect(),
+        references: nodes.map(|node| node.ref_id.as_str().into()).collect(),
+    })
+}

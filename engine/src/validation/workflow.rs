@@ -1,0 +1,318 @@
+//! Parses the workflow-level settings.
+
+use std::ops::RangeInclusive;
+
+use hermod_sdk::{DeliveryGuarantee, SinkDurability, Text};
+use serde_json::{Map, Value};
+
+use super::{
+    connector::check_id,
+    delivery::retry_plan,
+    graph::{self, DraftGraph},
+    keys,
+    lanes::{self, ShardingSettings},
+    retention,
+    schema::{self, BundledSchema},
+};
+use crate::plan::{
+    AcknowledgmentLevel, BufferPlan, DeliveryPlan, DocumentSection, OnSlowSink, SinkPlan,
+    UnparsedKeys, ValidationReport,
+    extra_settings::{BUFFER_COPIES, BUFFER_SINK, DEAD_LETTER_SINK, PRIORITIZE_DEAD_LETTERS},
+};
+
+/// Valid number of messages in a ring. Each has a few hundred bytes of overhead (I9).
+const RING_MESSAGES: RangeInclusive<u64> = 1..=(1 << 20);
+
+/// Valid ring size, in bytes (I9).
+const RING_BYTES: RangeInclusive<u64> = 1..=(4 << 30);
+
+/// Valid backlog limit in the log, in bytes. The largest batch must fit in an empty buffer.
+const FILE_BYTES: RangeInclusive<u64> = (64 << 20)..=(1 << 50);
+
+/// Valid number of replicas of a remote buffer.
+const REPLICAS: RangeInclusive<u64> = 1..=5;
+
+/// The acknowledgment level at which a majority of the replicas have a message.
+const REPLICATED: &str = "replicated";
+
+/// The `workflow` section of a definition.
+pub(super) struct WorkflowSettings {
+    pub(super) id: Option<Text>,
+    pub(super) name: Option<Text>,
+    pub(super) active: bool,
+    pub(super) buffer: BufferPlan,
+    /// Default delivery settings for the sinks.
+    pub(super) delivery: DeliveryPlan,
+    pub(super) require: SinkRequirements,
+    pub(super) graph: Option<DraftGraph>,
+    /// Extra settings, such as those for dead letters and a remote buffer.
+    pub(super) custom: Map<String, Value>,
+    pub(super) sharding: ShardingSettings,
+    acknowledge: Option<AcknowledgmentLevel>,
+}
+
+/// The minimum guarantees that every sink must provide.
+#[derive(Default)]
+pub(super) struct SinkRequirements {
+    confirms: Option<SinkDurability>,
+    repeats: Option<DeliveryGuarantee>,
+}
+
+/// Parses the `workflow` section.
+pub(super) fn read(
+    section: &mut DocumentSection<'_>,
+    schemas: &[BundledSchema],
+    report: &mut ValidationReport,
+) -> WorkflowSettings {
+    let name = section.text("name", report);
+    let id = section.text("id", report).or(name);
+    if let Some(id) = id {
+        check_id(id, &section.at("id"), report);
+    } else {
+        let message = "`id` is missing, and there is no `name` to use instead";
+        report.error(section.pointer(), message);
+    }
+    let active = section.flag("active", report).unwrap_or(true);
+    let mut custom = Map::new();
+    let buffer = buffer(section, &mut custom, report);
+    let acknowledge = acknowledge(section, custom.contains_key(BUFFER_SINK), report);
+    let mut delivery = DeliveryPlan::default();
+    if matches!(buffer, BufferPlan::Ring { .. }) {
+        delivery.on_slow_sink = OnSlowSink::Block;
+    }
+    delivery.retry = retry_plan(
+        section,
+        "max_retries",
+        "retry_interval",
+        &delivery.retry,
+        report,
+    );
+    let require = SinkRequirements::read(section, report);
+    let graph = graph::read(section, report);
+    dead_letters(section, &mut custom, report);
+    retention::read(section, &buffer, &mut custom, report);
+    schema::read(section, schemas, &mut custom, report);
+    let sharding = lanes::read(section, report);
+    section.check_unread_keys(&keys::WORKFLOW, report);
+    WorkflowSettings {
+        id: id.map(Text::from),
+        name: name.or(id).map(Text::from),
+        active,
+        buffer,
+        delivery,
+        require,
+        graph,
+        custom,
+        sharding,
+        acknowledge,
+    }
+}
+
+fn dead_letters(
+    section: &mut DocumentSection<'_>,
+    custom: &mut Map<String, Value>,
+    report: &mut ValidationReport,
+) {
+    let sink = section.text(DEAD_LETTER_SINK, report);
+    if let Some(sink) = sink.filter(|sink| !sink.is_empty()) {
+        custom.insert(DEAD_LETTER_SINK.to_owned(), sink.into());
+    }
+    if section.flag(PRIORITIZE_DEAD_LETTERS, report) == Some(true) {
+        custom.insert(PRIORITIZE_DEAD_LETTERS.to_owned(), true.into());
+    }
+}
+
+/// Parses the acknowledgment level. With a remote buffer, `replicated` takes the place of
+/// `durable`: a majority of its servers have the message, and they decide when to sync it.
+fn acknowledge(
+    section: &mut DocumentSection<'_>,
+    is_remote: bool,
+    report: &mut ValidationReport,
+) -> Option<AcknowledgmentLevel> {
+    let durable = if is_remote {
+        REPLICATED
+    } else {
+        AcknowledgmentLevel::Durable.as_str()
+    };
+    let requested = section.value("acknowledge").and_then(Value::as_str);
+    let requested = requested.map(|requested| requested.trim().to_ascii_lowercase());
+    let message = match requested.as_deref() {
+        Some(REPLICATED) if !is_remote => {
+            "`replicated` requires a buffer of type `nats` or `kafka`; use `durable`"
+        }
+        Some("durable") if is_remote => {
+            "a remote buffer confirms messages before they are on disk; use `replicated`"
+        }
+        _ => {
+            let options = [
+                (
+                    AcknowledgmentLevel::Delivered.as_str(),
+                    AcknowledgmentLevel::Delivered,
+                ),
+                (durable, AcknowledgmentLevel::Durable),
+            ];
+            return section.one_of("acknowledge", &options, report);
+        }
+    };
+    report.error(section.at("acknowledge"), message);
+    None
+}
+
+/// The buffer type.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BufferKind {
+    File,
+    Ring,
+    Remote,
+}
+
+fn buffer(
+    section: &mut DocumentSection<'_>,
+    custom: &mut Map<String, Value>,
+    report: &mut ValidationReport,
+) -> BufferPlan {
+    let Some(mut buffer) = section.section("buffer", report) else {
+        return BufferPlan::FILE;
+    };
+    let kinds = [
+        ("file", BufferKind::File),
+        ("ring", BufferKind::Ring),
+        ("nats", BufferKind::Remote),
+        ("kafka", BufferKind::Remote),
+        // Go Hermod's name for `file`.
+        ("file_buffer", BufferKind::File),
+    ];
+    let kind = buffer.one_of("type", &kinds, report);
+    if kind.is_none() && buffer.value("type").is_none() {
+        report.error(
+            buffer.pointer(),
+            "`type` is missing; use `file`, `ring`, `nats` or `kafka`",
+        );
+    }
+    if kind == Some(BufferKind::Remote) {
+        remote_buffer(&mut buffer, custom, report);
+        return BufferPlan::FILE;
+    }
+    let BufferPlan::Ring {
+        mut messages,
+        mut bytes,
+    } = BufferPlan::RING
+    else {
+        return BufferPlan::FILE;
+    };
+    if kind == Some(BufferKind::File) {
+        let bytes_max = buffer.number("bytes", FILE_BYTES, report);
+        buffer.check_unread_keys(&UnparsedKeys::NONE, report);
+        return BufferPlan::File { bytes_max };
+    }
+    if let Some(number) = buffer.number("messages", RING_MESSAGES, report) {
+        messages = number as usize;
+    }
+    if let Some(number) = buffer.number("bytes", RING_BYTES, report) {
+        bytes = number as usize;
+    }
+    buffer.check_unread_keys(&UnparsedKeys::NONE, report);
+    if kind == Some(BufferKind::Ring) {
+        BufferPlan::Ring { messages, bytes }
+    } else {
+        BufferPlan::FILE
+    }
+}
+
+/// Parses the settings of a remote buffer.
+fn remote_buffer(
+    buffer: &mut DocumentSection<'_>,
+    custom: &mut Map<String, Value>,
+    report: &mut ValidationReport,
+) {
+    if let Some(sink) = buffer.required("sink_id", report) {
+        custom.insert(BUFFER_SINK.to_owned(), sink.into());
+    }
+    if let Some(copies) = buffer.number("replicas", REPLICAS, report) {
+        custom.insert(BUFFER_COPIES.to_owned(), copies.into());
+    }
+    buffer.check_unread_keys(&UnparsedKeys::NONE, report);
+}
+
+impl WorkflowSettings {
+    /// Returns the acknowledgment level. The default depends on the source and the buffer.
+    pub(super) fn level(
+        &self,
+        rereadable: bool,
+        report: &mut ValidationReport,
+    ) -> AcknowledgmentLevel {
+        let ring = matches!(self.buffer, BufferPlan::Ring { .. });
+        let default = if rereadable || ring {
+            AcknowledgmentLevel::Delivered
+        } else {
+            AcknowledgmentLevel::Durable
+        };
+        let level = self.acknowledge.unwrap_or(default);
+        if ring && level == AcknowledgmentLevel::Durable {
+            // I1: data that is only in memory is not durable.
+            report.error(
+                "/workflow/buffer/type",
+                "a `ring` buffer is in memory and does not support `acknowledge: durable`; use \
+                 `file` or `acknowledge: delivered`",
+            );
+        }
+        level
+    }
+}
+
+impl SinkRequirements {
+    fn read(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Self {
+        let Some(mut require) = section.section("require", report) else {
+            return Self::default();
+        };
+        let confirms = [SinkDurability::Accepted, SinkDurability::Durable]
+            .map(|value| (confirms_name(value), value));
+        let repeats = [
+            DeliveryGuarantee::AtLeastOnce,
+            DeliveryGuarantee::Idempotent,
+            DeliveryGuarantee::Transactional,
+        ];
+        let repeats = repeats.map(|value| (repeats_name(value), value));
+        let read = Self {
+            confirms: require.one_of("confirms", &confirms, report),
+            repeats: require.one_of("repeats", &repeats, report),
+        };
+        require.check_unread_keys(&UnparsedKeys::NONE, report);
+        read
+    }
+
+    /// Rejects a sink that does not meet the requirements.
+    pub(super) fn check(&self, sink: &SinkPlan, report: &mut ValidationReport) {
+        let (confirms, repeats) = (sink.factory.spec().confirms, sink.factory.repeats());
+        let id = &sink.id;
+        if let Some(required) = self.confirms.filter(|required| confirms < *required) {
+            let (actual, required) = (confirms_name(confirms), confirms_name(required));
+            let message = format!(
+                "sink `{id}` provides `confirms: {actual}`, which is weaker than the required `{required}`"
+            );
+            report.error("/workflow/require/confirms", message);
+        }
+        if let Some(required) = self.repeats.filter(|required| repeats < *required) {
+            let (actual, required) = (repeats_name(repeats), repeats_name(required));
+            let message = format!(
+                "sink `{id}` provides `repeats: {actual}`, which is weaker than the required `{required}`"
+            );
+            report.error("/workflow/require/repeats", message);
+        }
+    }
+}
+
+fn confirms_name(confirms: SinkDurability) -> &'static str {
+    match confirms {
+        SinkDurability::Accepted => "accepted",
+        SinkDurability::Durable => "durable",
+    }
+}
+
+fn repeats_name(repeats: DeliveryGuarantee) -> &'static str {
+    match repeats {
+        DeliveryGuarantee::AtLeastOnce => "at_least_once",
+        DeliveryGuarantee::Idempotent => "idempotent",
+        DeliveryGuarantee::Transactional => "transactional",
+    }
+}
