@@ -346,7 +346,7 @@ impl DeadLetterQueue {
             &self.workflow,
             &seqs,
             state,
-            (first, next),
+            first..next,
             batch,
         );
         if kept > first {

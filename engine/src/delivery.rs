@@ -42,7 +42,10 @@ use tokio::time::Instant;
 use crate::{
     buffer::{WorkflowBuffer, progress::DeliveryProgress},
     dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
-    observe::{metrics::EngineMetrics, status::WorkflowStatusReporter},
+    observe::{
+        metrics::EngineMetrics,
+        status::{SinkLane, WorkflowStatusReporter},
+    },
     plan::{DeliveryPlan, SinkPlan},
     primitives::{backoff::Backoff, stop::StopReason},
     storage::source_position,
@@ -214,8 +217,8 @@ impl SinkDelivery {
     /// Writes until the feed ends, then flushes and closes the sink.
     pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
         let terms = self.factory.terms();
-        let shape = (self.factory.spec().partial, terms);
-        let mut batcher = SinkBatcher::new(feed, &self.plan, shape);
+        let partial = self.factory.spec().partial;
+        let mut batcher = SinkBatcher::new(feed, &self.plan, partial, terms);
         let mut unconfirmed = UnconfirmedWrites::new(terms.confirms_later, self.backoff());
         loop {
             let Some(mut sink) = self.open().await? else {
@@ -335,7 +338,7 @@ impl SinkDelivery {
                 Ok(true)
             }
             Err(error) => {
-                self.back_off(&error, "flush", (started, &mut unconfirmed.backoff))
+                self.back_off(&error, "flush", started, &mut unconfirmed.backoff)
                     .await?;
                 Ok(false)
             }
@@ -417,18 +420,26 @@ impl SinkDelivery {
         Backoff::new(self.plan.retry.interval(), self.plan.retry.interval_max())
     }
 
+    fn sink_lane(&self) -> SinkLane {
+        SinkLane {
+            sink: self.index,
+            lane: self.lane,
+        }
+    }
+
     /// Reports a failure and backs off. A non-retryable failure stops the workflow.
     async fn back_off(
         &self,
         error: &ConnectorError,
         action: &'static str,
-        (started, backoff): (Instant, &mut Backoff),
+        started: Instant,
+        backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
         self.count_failure();
         self.is_unreachable.store(true, Ordering::Relaxed);
         let report = error.report();
         self.status
-            .set_lane_error((self.index, self.lane), Some(report.clone()));
+            .set_lane_error(self.sink_lane(), Some(report.clone()));
         if error.kind().policy() == ErrorPolicy::Stop {
             return Err(StopReason::failed(format!(
                 "sink `{}` cannot {action}: {report}",

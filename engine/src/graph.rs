@@ -32,7 +32,9 @@ use schema_gate::SchemaGate;
 use step::{CompiledStep, StepAction};
 use topology::{CompiledEdge, StepTopology};
 
-pub(crate) use evaluation::{EvaluationOutput, FailureCause, GraphObserver, StepFailure};
+pub(crate) use evaluation::{
+    EvaluationOutput, FailureCause, GraphInput, GraphObserver, StepFailure,
+};
 pub(crate) use lookups::LookupResults;
 pub(crate) use schema_gate::{STOP_REASON, SchemaDriftPolicy};
 pub(crate) use sink_set::SinkSet;
@@ -270,7 +272,7 @@ fn compile(
     let mut nodes: Vec<CompiledStep> = nodes.into_iter().collect::<Option<_>>()?;
     assign_operator_indexes(document, &mut nodes, goal, report);
     let source = *sources.first()?;
-    topology::analyze(document, (&nodes, goal), &mut topology, &sources, report);
+    topology::analyze(document, &nodes, goal, &mut topology, &sources, report);
     let infos = document.nodes.iter().zip(&nodes);
     let infos = infos.map(|(document, node)| StepInfo {
         id: document.id.as_str().into(),

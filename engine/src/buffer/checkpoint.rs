@@ -164,7 +164,7 @@ impl Checkpointer {
             };
             if changed {
                 let appended = log
-                    .append(|| self.batch((&cursors, first), &written, &low))
+                    .append(|| self.batch(&cursors, first, &written, &low))
                     .await;
                 appended.map_err(|error| match error {
                     LogError::Full(_) => StopReason::Full {
@@ -268,7 +268,8 @@ impl Checkpointer {
 
     fn batch(
         &self,
-        (cursors, first): (&[u64], u64),
+        cursors: &[u64],
+        first: u64,
         written: &LastCheckpoint,
         low: &super::progress::ProgressMark,
     ) -> Batch {

@@ -92,6 +92,6 @@ impl BufferRetention {
         let by_size = low.saturating_sub(self.plan.bytes.min(available) / bytes_per_message);
         let from = first.max(by_size);
         let oldest = clock::now_ms() - i64::try_from(self.plan.duration_ms).unwrap_or(i64::MAX);
-        seek::first_at(log, stream, (from, low), oldest)
+        seek::first_at(log, stream, from..low, oldest)
     }
 }

@@ -51,9 +51,9 @@ pub(crate) fn time_at(log: &Log, stream: StreamId, seq: u64) -> Option<i64> {
 }
 
 /// Returns the first sequence number from which messages were ingested at or after `at_ms`.
-pub(crate) fn first_at(log: &Log, stream: StreamId, (first, end): (u64, u64), at_ms: i64) -> u64 {
+pub(crate) fn first_at(log: &Log, stream: StreamId, seqs: Range<u64>, at_ms: i64) -> u64 {
     let scan = |seqs| last_conclusive(log, stream, seqs, at_ms);
-    search(scan, first..end, at_ms)
+    search(scan, seqs, at_ms)
 }
 
 /// Exponential search from the start, followed by bisection. Replayed dead letters must be scanned

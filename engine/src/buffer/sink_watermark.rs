@@ -20,7 +20,8 @@ pub(crate) fn registers(
     log: &Log,
     plan: &WorkflowPlan,
     buffer: &WorkflowBuffer,
-    (epoch, end): (u64, u64),
+    epoch: u64,
+    end: u64,
 ) -> Vec<(String, Vec<u8>)> {
     let WorkflowBuffer::File(_) = buffer else {
         // A ring's sequence numbers and stream name are unique to this run.

@@ -79,8 +79,14 @@ impl KeyQueueState {
         Some((sink.clone(), hash))
     }
 
-    fn add(&mut self, letter: (u64, QueueRank, bool), sinks: &[Text], message: &Message) {
-        let (seq, rank, has_failed) = letter;
+    fn add(
+        &mut self,
+        seq: u64,
+        rank: QueueRank,
+        has_failed: bool,
+        sinks: &[Text],
+        message: &Message,
+    ) {
         for sink in sinks {
             if let Some(queue) = self.queue_key(sink, message) {
                 let waiting = KeyQueueItem {
@@ -165,11 +171,7 @@ impl KeyQueues {
                 let number = letter.replay_of.map_or(letter.seq, |before| before.seq);
                 let rank = (letter.first_ms(), number);
                 let has_failed = *letter.kind != *WAITS;
-                state.add(
-                    (letter.seq, rank, has_failed),
-                    &letter.sinks,
-                    &letter.message,
-                );
+                state.add(letter.seq, rank, has_failed, &letter.sinks, &letter.message);
             }
         }
     }
@@ -199,7 +201,7 @@ impl KeyQueues {
                     }
                 }
             }
-            state.add((seq, rank, has_failed), &entry.sinks, &entry.message);
+            state.add(seq, rank, has_failed, &entry.sinks, &entry.message);
         }
     }
 
@@ -258,7 +260,8 @@ impl KeyQueues {
     pub(crate) fn find_blocker(
         &self,
         sink: &Text,
-        (seq, message): (u64, &Message),
+        seq: u64,
+        message: &Message,
         replay_of: impl Fn() -> Option<ReplayOf>,
     ) -> Option<KeyQueueBlocker> {
         let mut state = self.lock();

@@ -1,5 +1,7 @@
 //! Dead-letter states, stored as two bits each, 8,192 to a 2 KiB register.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 
@@ -68,7 +70,7 @@ pub(super) fn put(
     workflow: &str,
     seqs: &[u64],
     new_state: DeadLetterState,
-    (first, next): (u64, u64),
+    bounds: Range<u64>,
     batch: &mut Batch,
 ) -> u64 {
     let mut chunks: std::collections::BTreeMap<u64, Vec<u8>> = std::collections::BTreeMap::new();
@@ -84,15 +86,16 @@ pub(super) fn put(
         Some(bytes) => get(bytes, seq),
         None => reader.state(seq),
     };
-    let first_open = (first..next)
+    let first_open = bounds
+        .clone()
         .find(|seq| state(*seq) == DeadLetterState::Open)
-        .unwrap_or(next);
+        .unwrap_or(bounds.end);
     for (chunk, bytes) in &chunks {
         if *chunk >= first_open / CHUNK {
             batch.set(&keys::marks(workflow, *chunk), bytes);
         }
     }
-    for chunk in first / CHUNK..first_open / CHUNK {
+    for chunk in bounds.start / CHUNK..first_open / CHUNK {
         batch.unset(&keys::marks(workflow, chunk));
     }
     first_open

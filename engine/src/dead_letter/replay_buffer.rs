@@ -3,7 +3,7 @@
 //! If this node owns the workflow, replays go into the workflow's buffer. Otherwise the local
 //! buffer is fenced and may be dropped at any time, so replays go into a separate buffer that is
 //! *orphaned* from the start. This node drains it under its own lease, like any other orphaned
-//! backlog ([`crate::stranded`]).
+//! backlog ([`crate::buffer::orphaned`]).
 
 use std::collections::BTreeSet;
 

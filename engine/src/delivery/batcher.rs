@@ -57,7 +57,8 @@ impl SinkBatcher {
     pub(super) fn new(
         feed: impl Into<WriterInput>,
         plan: &DeliveryPlan,
-        (partial, terms): (bool, SinkCapabilities),
+        partial: bool,
+        terms: SinkCapabilities,
     ) -> Self {
         let one_per = (partial && plan.ordered && terms.order != SinkOrdering::Nothing)
             .then_some(terms.order);
@@ -293,7 +294,8 @@ mod tests {
         let mut batcher = SinkBatcher::new(
             LaneReceiver::from_work([work]),
             &DeliveryPlan::default(),
-            (one_per_key, SinkCapabilities::new()),
+            one_per_key,
+            SinkCapabilities::new(),
         );
         batcher.resize(messages_max);
         batcher

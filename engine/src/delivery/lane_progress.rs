@@ -49,8 +49,10 @@ struct LaneProgressState {
 
 impl LaneProgress {
     pub(super) fn new(
-        (sink, progress): (usize, Arc<DeliveryProgress>),
-        (lanes, cursor): (usize, u64),
+        sink: usize,
+        progress: Arc<DeliveryProgress>,
+        lanes: usize,
+        cursor: u64,
         batch: &BatchPlan,
     ) -> Self {
         Self {
@@ -180,7 +182,7 @@ mod tests {
             bytes: 1 << 20,
             wait_ms: 0,
         };
-        let prefix = LaneProgress::new((0, progress.clone()), (lanes, 0), &batch);
+        let prefix = LaneProgress::new(0, progress.clone(), lanes, 0, &batch);
         (progress, prefix)
     }
 

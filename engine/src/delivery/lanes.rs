@@ -104,8 +104,8 @@ pub(crate) struct LaneRouter {
 impl SinkDelivery {
     /// Splits the delivery into lanes, starting at `cursor`.
     pub(crate) fn into_lanes(self, plan: LanePlan, cursor: u64) -> (LaneRouter, Vec<LaneWriter>) {
-        let progress = (self.index, self.progress.clone());
-        let tracker = LaneProgress::new(progress, (plan.count, cursor), &self.plan.batch);
+        let progress = self.progress.clone();
+        let tracker = LaneProgress::new(self.index, progress, plan.count, cursor, &self.plan.batch);
         let tracker = Arc::new(tracker);
         let (mut lanes, mut writers) = (Vec::new(), Vec::new());
         for lane in 0..plan.count {
@@ -153,8 +153,8 @@ impl LaneWriter {
             return Ok(());
         }
         let terms = delivery.factory.terms();
-        let shape = (delivery.factory.spec().partial, terms);
-        let mut batcher = SinkBatcher::new(lane, &delivery.plan, shape);
+        let partial = delivery.factory.spec().partial;
+        let mut batcher = SinkBatcher::new(lane, &delivery.plan, partial, terms);
         let mut unconfirmed = UnconfirmedWrites::new(None, delivery.backoff());
         let Some(mut sink) = delivery.open().await? else {
             return Ok(());

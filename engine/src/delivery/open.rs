@@ -34,7 +34,7 @@ impl SinkDelivery {
             let mut backoff = self.backoff();
             let mut started = Instant::now();
             while let Err(error) = sink.rewind(end.checked_sub(1)).await {
-                self.back_off(&error, "rewind", (started, &mut backoff))
+                self.back_off(&error, "rewind", started, &mut backoff)
                     .await?;
                 started = Instant::now();
             }
@@ -73,7 +73,7 @@ impl SinkDelivery {
                         Ok(Some(sink))
                     }
                     Err(error) => self
-                        .back_off(&error, "open", (started, &mut backoff))
+                        .back_off(&error, "open", started, &mut backoff)
                         .await
                         .map(|()| None),
                 }
@@ -84,7 +84,7 @@ impl SinkDelivery {
                 () = self.halt.idle() => return Ok(None),
             };
             if opened.is_some() {
-                self.status.set_lane_error((self.index, self.lane), None);
+                self.status.set_lane_error(self.sink_lane(), None);
                 return Ok(opened);
             }
         }

@@ -19,11 +19,11 @@ impl SinkDelivery {
         let mut waiting = Vec::new();
         for attempt in part.drain() {
             let seq = attempt.record.seq;
-            let message = (seq, &attempt.record.message);
+            let message = &attempt.record.message;
             let replay_of = || self.buffer.replay_of(seq);
             let Some(blocker) = letters
                 .key_queues()
-                .find_blocker(&self.id, message, replay_of)
+                .find_blocker(&self.id, seq, message, replay_of)
             else {
                 part.push(attempt);
                 continue;

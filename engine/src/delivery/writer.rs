@@ -8,6 +8,7 @@ use tokio::time::Instant;
 use super::{SinkDelivery, pending_batch::PendingBatch};
 use crate::{
     buffer::progress::ProgressMark,
+    dead_letter::DeadLetterEntry,
     plan::OnOutage,
     primitives::{backoff::Backoff, clock, stop::StopReason},
 };
@@ -34,6 +35,19 @@ enum AttemptOutcome {
     Unreachable(Duration),
     /// The sink is unreachable, so the messages were dead-lettered.
     GaveUp,
+}
+
+/// Summary of the per-message outcomes of one write.
+#[derive(Default)]
+struct OutcomeTally {
+    written: usize,
+    /// Longest delay that the sink requested.
+    wait: Duration,
+    /// Reason for the first message that remains in the batch.
+    blocked: Option<String>,
+    retried: bool,
+    rejected: bool,
+    dead_letters: Vec<DeadLetterEntry>,
 }
 
 /// Retry state of a batch.
@@ -63,7 +77,7 @@ impl SinkDelivery {
         let (initial_len, confirms_later) =
             (part.len(), self.factory.terms().confirms_later.is_some());
         self.status
-            .set_oldest_in_flight((self.index, self.lane), part.oldest_ms());
+            .set_oldest_in_flight(self.sink_lane(), part.oldest_ms());
         self.quarantine(&mut part).await?;
         loop {
             self.enforce_key_order(&mut part).await?;
@@ -83,17 +97,7 @@ impl SinkDelivery {
                 }
             }
             let messages = part.len();
-            if let Some(limiter) = &self.rate_limiter {
-                limiter.wait(messages).await;
-            }
-            let mut batch = part.lend(&self.context.stream, self.context.epoch);
-            self.fill_partitions(&mut batch.token);
-            let started = Instant::now();
-            let result = self.write_guarded(sink, &batch, part.is_isolated()).await;
-            part.restore(batch);
-            if let Ok(written) = &result {
-                self.trace(&part, written, started);
-            }
+            let (result, started) = self.write_once(sink, &mut part).await;
             let round = match result {
                 Ok(SinkWriteResult::All) => {
                     self.record_confirmed(messages, part.oldest_ms());
@@ -116,7 +120,7 @@ impl SinkDelivery {
                     }
                     ErrorPolicy::Pause | ErrorPolicy::Stop => {
                         attempts.outages += 1;
-                        self.back_off(&error, "write", (started, &mut attempts.backoff))
+                        self.back_off(&error, "write", started, &mut attempts.backoff)
                             .await?;
                         // I3: the failure may also have lost accepted but unconfirmed messages of
                         // this batch.
@@ -127,13 +131,32 @@ impl SinkDelivery {
                     }
                 },
             };
-            self.finish_attempt(round, (messages, started), &part, attempts)
+            self.finish_attempt(round, messages, started, &part, attempts)
                 .await;
         }
-        self.status.set_lane_error((self.index, self.lane), None);
-        self.status
-            .set_oldest_in_flight((self.index, self.lane), None);
+        self.status.set_lane_error(self.sink_lane(), None);
+        self.status.set_oldest_in_flight(self.sink_lane(), None);
         Ok(BatchWriteEnd::Done(part.mark()))
+    }
+
+    /// Makes one write attempt within the rate limit. Returns its result and when it started.
+    async fn write_once(
+        &self,
+        sink: &mut dyn Sink,
+        part: &mut PendingBatch,
+    ) -> (Result<SinkWriteResult, ConnectorError>, Instant) {
+        if let Some(limiter) = &self.rate_limiter {
+            limiter.wait(part.len()).await;
+        }
+        let mut batch = part.lend(&self.context.stream, self.context.epoch);
+        self.fill_partitions(&mut batch.token);
+        let started = Instant::now();
+        let result = self.write_guarded(sink, &batch, part.is_isolated()).await;
+        part.restore(batch);
+        if let Ok(written) = &result {
+            self.trace(part, written, started);
+        }
+        (result, started)
     }
 
     /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
@@ -162,7 +185,8 @@ impl SinkDelivery {
     async fn finish_attempt(
         &self,
         round: AttemptOutcome,
-        (messages, started): (usize, Instant),
+        messages: usize,
+        started: Instant,
         rest: &PendingBatch,
         attempts: &mut BatchRetryState,
     ) {
@@ -194,16 +218,18 @@ impl SinkDelivery {
         if !spans.is_enabled() {
             return;
         }
-        let (labels, elapsed) = ((&self.workflow, &self.id), started.elapsed());
+        let (workflow, sink, elapsed) = (&self.workflow, &self.id, started.elapsed());
         for (at, message) in part.messages().enumerate() {
             let outcome = match written {
                 SinkWriteResult::All => Some(&RecordOutcome::Written),
                 SinkWriteResult::Each(outcomes) => outcomes.get(at),
             };
             match outcome {
-                Some(RecordOutcome::Written) => spans.delivered(labels, message, elapsed, None),
+                Some(RecordOutcome::Written) => {
+                    spans.delivered(workflow, sink, message, elapsed, None);
+                }
                 Some(RecordOutcome::Rejected { reason }) => {
-                    spans.delivered(labels, message, elapsed, Some(reason));
+                    spans.delivered(workflow, sink, message, elapsed, Some(reason));
                 }
                 // The message will be retried.
                 Some(RecordOutcome::Retry { .. }) | None => {}
@@ -227,6 +253,55 @@ impl SinkDelivery {
         }
     }
 
+    /// Removes the settled records from the batch, and summarizes all outcomes.
+    fn tally(
+        &self,
+        part: &mut PendingBatch,
+        outcomes: Vec<RecordOutcome>,
+        give_up: bool,
+    ) -> OutcomeTally {
+        let mut tally = OutcomeTally::default();
+        for (mut attempt, outcome) in part.drain().zip(outcomes) {
+            match outcome {
+                RecordOutcome::Written => tally.written += 1,
+                RecordOutcome::Rejected { reason } => {
+                    tally.rejected = true;
+                    self.count_failure();
+                    attempt.rejections += 1;
+                    if attempt.rejections > self.plan.retry.rejection_retries() {
+                        tally.dead_letters.push(self.dead_letter_entry(
+                            attempt,
+                            ErrorKind::Rejected,
+                            &reason,
+                        ));
+                    } else {
+                        tally.blocked.get_or_insert(reason);
+                        part.push(attempt);
+                    }
+                }
+                RecordOutcome::Retry { reason, .. } if give_up => {
+                    tally.dead_letters.push(self.dead_letter_entry(
+                        attempt,
+                        ErrorKind::Unavailable,
+                        &reason,
+                    ));
+                }
+                RecordOutcome::Retry { reason, after } => {
+                    // Messages after a rejected one were not attempted, so this is neither a
+                    // failure nor an outage.
+                    if !tally.rejected {
+                        self.count_failure();
+                    }
+                    tally.retried = true;
+                    tally.wait = tally.wait.max(after.unwrap_or_default());
+                    tally.blocked.get_or_insert(reason);
+                    part.push(attempt);
+                }
+            }
+        }
+        tally
+    }
+
     /// Applies per-message outcomes. Records left in the batch must be retried.
     async fn settle(
         &self,
@@ -244,47 +319,14 @@ impl SinkDelivery {
         }
         let oldest = part.oldest_ms();
         let give_up = self.should_give_up(*outages);
-        let (mut written, mut wait, mut blocked) = (0, Duration::ZERO, None);
-        let (mut retried, mut rejected) = (false, false);
-        let mut dead_letters = Vec::new();
-        for (mut attempt, outcome) in part.drain().zip(outcomes) {
-            match outcome {
-                RecordOutcome::Written => written += 1,
-                RecordOutcome::Rejected { reason } => {
-                    rejected = true;
-                    self.count_failure();
-                    attempt.rejections += 1;
-                    if attempt.rejections > self.plan.retry.rejection_retries() {
-                        dead_letters.push(self.dead_letter_entry(
-                            attempt,
-                            ErrorKind::Rejected,
-                            &reason,
-                        ));
-                    } else {
-                        blocked.get_or_insert(reason);
-                        part.push(attempt);
-                    }
-                }
-                RecordOutcome::Retry { reason, .. } if give_up => {
-                    dead_letters.push(self.dead_letter_entry(
-                        attempt,
-                        ErrorKind::Unavailable,
-                        &reason,
-                    ));
-                }
-                RecordOutcome::Retry { reason, after } => {
-                    // Messages after a rejected one were not attempted, so this is neither a
-                    // failure nor an outage.
-                    if !rejected {
-                        self.count_failure();
-                    }
-                    retried = true;
-                    wait = wait.max(after.unwrap_or_default());
-                    blocked.get_or_insert(reason);
-                    part.push(attempt);
-                }
-            }
-        }
+        let OutcomeTally {
+            written,
+            wait,
+            blocked,
+            retried,
+            rejected,
+            dead_letters,
+        } = self.tally(part, outcomes, give_up);
         let made_progress = written > 0 || !dead_letters.is_empty();
         let is_outage = retried && !rejected;
         if is_outage {
@@ -307,7 +349,7 @@ impl SinkDelivery {
         if written > 0 {
             self.record_confirmed(written, oldest);
         }
-        self.status.set_lane_error((self.index, self.lane), blocked);
+        self.status.set_lane_error(self.sink_lane(), blocked);
         self.dead_letter(dead_letters).await?;
         Ok(if give_up && written == 0 && !rejected {
             AttemptOutcome::GaveUp
@@ -337,7 +379,7 @@ impl SinkDelivery {
             }
         }
         self.status
-            .set_lane_error((self.index, self.lane), Some(error.report()));
+            .set_lane_error(self.sink_lane(), Some(error.report()));
         self.dead_letter(dead_letters).await?;
         Ok(AttemptOutcome::Wait(
             error.retry_after().unwrap_or_default(),

@@ -45,6 +45,39 @@ pub(crate) trait GraphObserver {
     }
 }
 
+/// A message that enters the graph.
+pub(crate) struct GraphInput {
+    pub(crate) message: Message,
+    /// Whether the message is as ingested, and must be decoded first.
+    pub(crate) is_raw: bool,
+}
+
+impl GraphInput {
+    /// A message as it was ingested.
+    pub(crate) fn raw(message: Message) -> Self {
+        Self {
+            message,
+            is_raw: true,
+        }
+    }
+
+    /// A message that bypasses the source's decoder.
+    pub(crate) fn decoded(message: Message) -> Self {
+        Self {
+            message,
+            is_raw: false,
+        }
+    }
+}
+
+/// Why a message failed at its entry step.
+struct EntryFailure {
+    reason: String,
+    /// Whether the message is as ingested.
+    is_raw: bool,
+    cause: FailureCause,
+}
+
 /// The output of graph evaluation. Reused across messages.
 #[derive(Debug, Default)]
 pub(crate) struct EvaluationOutput {
@@ -134,7 +167,7 @@ impl CompiledGraph {
     /// separately. A message enters at its source, or resumes after the step that emitted it.
     pub(crate) fn enter(
         &self,
-        (message, is_raw): (Message, bool),
+        GraphInput { message, is_raw }: GraphInput,
         only: SinkSet,
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
@@ -142,7 +175,7 @@ impl CompiledGraph {
         let at = match self.entry_point(&message) {
             Some((at, None)) => at,
             Some((at, Some(branch))) => {
-                return self.evaluate_from((at, Some(branch)), message, only, out, observer);
+                return self.evaluate_from(at, Some(branch), message, only, out, observer);
             }
             // That step or branch no longer exists.
             None => {
@@ -157,19 +190,27 @@ impl CompiledGraph {
             if !message.payload.is_absent() {
                 message.metadata.remove(MessageMetadata::UNREADABLE);
             }
-            let failure = (is_raw, FailureCause::Step);
-            return self.reject((at, message, reason), failure, only, out, observer);
+            let failure = EntryFailure {
+                reason,
+                is_raw,
+                cause: FailureCause::Step,
+            };
+            return self.reject(at, message, failure, only, out, observer);
         }
         let decoder = self.decoder_at(at);
         let decoder =
             decoder.filter(|decoder| is_raw && (has_payload(&message) || decoder.takes_changes()));
         let Some(decoder) = decoder else {
-            return self.admit((at, message), only, out, observer);
+            return self.admit(at, message, only, out, observer);
         };
         let mut output = DecoderOutput::default();
         if let Err(error) = catch_panic("decoder", || decoder.decode(&message, &mut output)) {
-            let failure = (true, FailureCause::Step);
-            return self.reject((at, message, error.reason), failure, only, out, observer);
+            let failure = EntryFailure {
+                reason: error.reason,
+                is_raw: true,
+                cause: FailureCause::Step,
+            };
+            return self.reject(at, message, failure, only, out, observer);
         }
         let parts = output.take();
         if parts.is_empty() {
@@ -178,10 +219,14 @@ impl CompiledGraph {
         }
         for part in parts {
             match part.broken {
-                None => self.admit((at, part.message), only, out, observer),
+                None => self.admit(at, part.message, only, out, observer),
                 Some(reason) => {
-                    let failure = (false, FailureCause::Step);
-                    self.reject((at, part.message, reason), failure, only, out, observer);
+                    let failure = EntryFailure {
+                        reason,
+                        is_raw: false,
+                        cause: FailureCause::Step,
+                    };
+                    self.reject(at, part.message, failure, only, out, observer);
                 }
             }
         }
@@ -190,7 +235,8 @@ impl CompiledGraph {
     /// Validates a message against the workflow's schema, then evaluates it.
     fn admit(
         &self,
-        (at, mut message): (usize, Message),
+        at: usize,
+        mut message: Message,
         only: SinkSet,
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
@@ -203,11 +249,15 @@ impl CompiledGraph {
         });
         match admission {
             None | Some(SchemaVerdict::Accepted) => {
-                self.evaluate_from((at, None), message, only, out, observer);
+                self.evaluate_from(at, None, message, only, out, observer);
             }
             Some(SchemaVerdict::Rejected(reason)) => {
-                let failure = (false, FailureCause::Schema);
-                self.reject((at, message, reason), failure, only, out, observer);
+                let failure = EntryFailure {
+                    reason,
+                    is_raw: false,
+                    cause: FailureCause::Schema,
+                };
+                self.reject(at, message, failure, only, out, observer);
             }
             // Forward it to every sink, whose writer delivers the earlier messages and stops at
             // this one.
@@ -227,8 +277,9 @@ impl CompiledGraph {
     /// Fails a message that keeps crashing the process, without evaluating it.
     pub(crate) fn quarantine(
         &self,
-        (message, is_raw): (Message, bool),
-        (crashes, reason): (u8, String),
+        GraphInput { message, is_raw }: GraphInput,
+        crashes: u8,
+        reason: String,
         only: SinkSet,
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
@@ -236,15 +287,24 @@ impl CompiledGraph {
         let at = self
             .entry_point(&message)
             .map_or(self.sources[0], |(at, _)| at);
-        let failure = (is_raw, FailureCause::Crashes(crashes));
-        self.reject((at, message, reason), failure, only, out, observer);
+        let failure = EntryFailure {
+            reason,
+            is_raw,
+            cause: FailureCause::Crashes(crashes),
+        };
+        self.reject(at, message, failure, only, out, observer);
     }
 
     /// Records that a message, or a part of it, failed at its entry step.
     fn reject(
         &self,
-        (at, message, reason): (usize, Message, String),
-        (is_raw, cause): (bool, FailureCause),
+        at: usize,
+        message: Message,
+        EntryFailure {
+            reason,
+            is_raw,
+            cause,
+        }: EntryFailure,
         only: SinkSet,
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
@@ -288,14 +348,15 @@ impl CompiledGraph {
         out: &mut EvaluationOutput,
         observer: &mut impl GraphObserver,
     ) {
-        self.evaluate_from((self.sources[0], None), message, only, out, observer);
+        self.evaluate_from(self.sources[0], None, message, only, out, observer);
     }
 
     /// Evaluates a message starting at a step or at one of its branches. Steps that lead to no sink
     /// in `only` are skipped.
     fn evaluate_from(
         &self,
-        (at, branch): (usize, Option<&'static str>),
+        at: usize,
+        branch: Option<&'static str>,
         message: Message,
         only: SinkSet,
         out: &mut EvaluationOutput,
@@ -405,7 +466,7 @@ impl<W: GraphObserver> GraphWalk<'_, W> {
                 let mut edges = self.graph.topology[at].edges.iter();
                 let has_miss_edge = edges.any(|edge| edge.is_on_branch(MISS));
                 let lookups = &mut self.out.lookups;
-                lookup.apply(at, message, has_miss_edge, (outputs, lookups))
+                lookup.apply(at, message, has_miss_edge, outputs, lookups)
             }
             StepAction::Transform(transform) => self.transform(&**transform, message, outputs),
             _ => Ok(StepProgress::Done),

@@ -70,6 +70,7 @@ mod tests {
 
     use super::super::{EvaluationOutput, GraphTarget};
     use super::*;
+    use crate::graph::GraphInput;
 
     /// Records all observer events in order.
     #[derive(Debug, Default, PartialEq)]
@@ -117,7 +118,12 @@ mod tests {
         let (mut fast, mut general) = (RecordedEvents::default(), RecordedEvents::default());
         assert_eq!(graph.passthrough_sink(&message, all, &mut fast), Some(1));
         let mut out = EvaluationOutput::default();
-        graph.enter((message.clone(), true), all, &mut out, &mut general);
+        graph.enter(
+            GraphInput::raw(message.clone()),
+            all,
+            &mut out,
+            &mut general,
+        );
         assert_eq!(
             (&out.by_sink[0], &out.by_sink[1]),
             (&vec![], &vec![message])
@@ -131,11 +137,11 @@ mod tests {
         let message = Message::new("m", "{}").with_unreadable("not UTF-8");
         let (mut events, mut out) = (RecordedEvents::default(), EvaluationOutput::default());
         assert_eq!(graph.passthrough_sink(&message, all, &mut events), None);
-        graph.enter((message, true), all, &mut out, &mut events);
+        graph.enter(GraphInput::raw(message), all, &mut out, &mut events);
         let letter = out.failures.pop().unwrap();
         assert_eq!(letter.reason, "not UTF-8");
         assert!(out.by_sink.iter().all(Vec::is_empty));
-        graph.enter((letter.message, true), all, &mut out, &mut events);
+        graph.enter(GraphInput::raw(letter.message), all, &mut out, &mut events);
         assert_eq!(out.by_sink[0].len(), 1);
     }
 

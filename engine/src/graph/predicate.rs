@@ -156,7 +156,7 @@ impl FieldCondition {
             field
         });
         let mark = section.one_of("decimal", &DecimalMark::ALL, report);
-        let comparison = FieldComparison::read(section, (field.as_ref(), mark), report);
+        let comparison = FieldComparison::read(section, field.as_ref(), mark, report);
         let (field, (comparison, operator, value)) = (field?, comparison?);
         let mut normalized = json!({"field": name, "operator": operator});
         if let Some(value) = value {

@@ -197,7 +197,8 @@ fn branch(
 /// Computes what lies downstream of each step, and rejects cycles and excessive fan-out.
 pub(super) fn analyze(
     document: &GraphDocument,
-    (nodes, goal): (&[CompiledStep], GraphTarget<'_>),
+    nodes: &[CompiledStep],
+    goal: GraphTarget<'_>,
     topology: &mut [StepTopology],
     sources: &[usize],
     report: &mut ValidationReport,

@@ -243,7 +243,8 @@ pub(super) fn quality_score(settings: LegacyConfig<'_>) -> Result<GraphFragment,
 /// `audit`: records which workflow and step processed the message.
 pub(super) fn audit(
     settings: LegacyConfig<'_>,
-    (workflow, node): (&str, &str),
+    workflow: &str,
+    node: &str,
     at: &str,
     remarks: &mut ImportRemarks,
 ) -> GraphFragment {

@@ -94,7 +94,8 @@ fn convert_transformation(
         "dq_scorer" => reshape::quality_score(settings),
         "audit" => Ok(reshape::audit(
             settings,
-            (context.workflow, context.node),
+            context.workflow,
+            context.node,
             &at,
             remarks,
         )),

@@ -89,7 +89,7 @@ pub(super) fn read(
     });
     let originals: Vec<_> = originals.collect();
     let notes: BTreeSet<&str> = notes.iter().map(|(_, note)| text(note, &["id"])).collect();
-    let links = read_edges(edges, (&originals, &notes), &found.pointer, remarks);
+    let links = read_edges(edges, &originals, &notes, &found.pointer, remarks);
     let with_successors: BTreeSet<usize> = links.iter().map(|link| link.from).collect();
     let workflow = head["id"].as_str().unwrap_or_default();
     let steps = originals.iter().enumerate();
@@ -97,7 +97,8 @@ pub(super) fn read(
         convert_step(
             original,
             with_successors.contains(&nth),
-            (workflow, &found.pointer),
+            workflow,
+            &found.pointer,
             ends,
             remarks,
         )
@@ -123,7 +124,8 @@ pub(super) fn read(
 /// Reads the edges. Edges attached to notes are dropped along with the notes.
 fn read_edges(
     edges: &[Value],
-    (originals, notes): (&[RawLegacyStep<'_>], &BTreeSet<&str>),
+    originals: &[RawLegacyStep<'_>],
+    notes: &BTreeSet<&str>,
     at: &str,
     remarks: &mut ImportRemarks,
 ) -> Vec<LegacyWorkflowEdge> {
@@ -169,7 +171,8 @@ fn read_edges(
 fn convert_step(
     original: &RawLegacyStep<'_>,
     leads_on: bool,
-    (workflow, at): (&str, &str),
+    workflow: &str,
+    at: &str,
     ends: &mut ImportedConnectors,
     remarks: &mut ImportRemarks,
 ) -> ConvertedStep {

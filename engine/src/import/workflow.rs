@@ -43,7 +43,7 @@ pub(super) fn workflow(
             .filter(|nth| !is_bypassed(&graph, *nth))
             .collect();
     }
-    let document = build_document(&metadata, (&graph, &included), &connectors, &limits, at);
+    let document = build_document(&metadata, &graph, &included, &connectors, &limits, at);
     validation::validate_document(&document, catalog, remarks);
     document.bundle
 }
@@ -118,7 +118,8 @@ fn referenced_sinks<'a>(
 /// Builds a document from a subset of the steps and the sources and sinks that they reference.
 fn build_document(
     metadata: &Map<String, Value>,
-    (graph, included): (&ImportedGraph, &BTreeSet<usize>),
+    graph: &ImportedGraph,
+    included: &BTreeSet<usize>,
     connectors: &ImportedConnectors,
     limits: &BTreeMap<String, u64>,
     at: &str,

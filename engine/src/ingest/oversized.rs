@@ -14,6 +14,13 @@ use crate::{
 /// Maximum size of a key to include in a dead letter.
 const KEY_BYTES_MAX: usize = 256;
 
+/// The size of a write that the log rejected, and the limit that it exceeds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ExcessSize {
+    pub(crate) bytes: usize,
+    pub(crate) max: usize,
+}
+
 /// Dead-letters the oversized messages of a source.
 pub(crate) struct OversizedMessageHandler {
     pub(crate) dead_letters: Option<DeadLetterQueue>,
@@ -33,7 +40,7 @@ impl OversizedMessageHandler {
     pub(crate) async fn dead_letter(
         &mut self,
         message: &Message,
-        (bytes, max): (usize, usize),
+        ExcessSize { bytes, max }: ExcessSize,
     ) -> Result<(), StopReason> {
         let description = describe(message);
         let reason =

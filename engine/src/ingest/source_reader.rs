@@ -14,7 +14,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    oversized::OversizedMessageHandler,
+    oversized::{ExcessSize, OversizedMessageHandler},
     position_tracker::IngestPositionTracker,
     source_mailbox::{SourceCommandRequest, SourceMailbox},
     stamp::IngestStamper,
@@ -135,7 +135,7 @@ struct PendingAppend {
 enum BatchAppendOutcome {
     Ticket(AppendTicket),
     /// The batch is too large. Holds its size and the limit, in bytes.
-    TooLarge((usize, usize)),
+    TooLarge(ExcessSize),
     /// Reading was stopped while waiting for capacity.
     Stopped,
 }
@@ -350,7 +350,7 @@ impl SourceReader {
                 if !self.sink_compares_positions && !self.transactions {
                     thin_positions(&mut messages);
                 }
-                let appended = self.append(&file, &messages, &position, (source, outcome));
+                let appended = self.append(&file, &messages, &position, source, outcome);
                 let Some((ticket, is_alone)) = appended.await? else {
                     return Ok(false);
                 };
@@ -384,18 +384,19 @@ impl SourceReader {
         file: &FileBuffer,
         messages: &[Message],
         position: &Position,
-        (source, outcome): (&mut dyn Source, &mut SourceReaderOutcome),
+        source: &mut dyn Source,
+        outcome: &mut SourceReaderOutcome,
     ) -> Result<Option<(AppendTicket, bool)>, StopReason> {
-        let size_and_limit = match self
-            .append_batch(file, messages, Some(position), (source, outcome))
+        let size = match self
+            .append_batch(file, messages, Some(position), source, outcome)
             .await?
         {
             BatchAppendOutcome::Ticket(ticket) => return Ok(Some((ticket, messages.is_empty()))),
             BatchAppendOutcome::Stopped => return Ok(None),
-            BatchAppendOutcome::TooLarge(size_and_limit) => size_and_limit,
+            BatchAppendOutcome::TooLarge(size) => size,
         };
         if messages.is_empty() {
-            let (bytes, max) = size_and_limit;
+            let ExcessSize { bytes, max } = size;
             let reason = format!(
                 "the source position is {bytes} bytes, which exceeds the log's limit of {max}"
             );
@@ -405,7 +406,7 @@ impl SourceReader {
         for message in messages {
             let alone = std::slice::from_ref(message);
             match self
-                .append_batch(file, alone, None, (source, outcome))
+                .append_batch(file, alone, None, source, outcome)
                 .await?
             {
                 BatchAppendOutcome::Ticket(ticket) => {
@@ -413,13 +414,13 @@ impl SourceReader {
                     written.map_err(|error| StopReason::failed(error.to_string()))?;
                 }
                 BatchAppendOutcome::Stopped => return Ok(None),
-                BatchAppendOutcome::TooLarge(size_and_limit) => {
-                    self.oversized.dead_letter(message, size_and_limit).await?;
+                BatchAppendOutcome::TooLarge(size) => {
+                    self.oversized.dead_letter(message, size).await?;
                 }
             }
         }
         self.publish_report(source);
-        let behind = self.append_batch(file, &[], Some(position), (source, outcome));
+        let behind = self.append_batch(file, &[], Some(position), source, outcome);
         match behind.await? {
             BatchAppendOutcome::Ticket(ticket) => Ok(Some((ticket, true))),
             BatchAppendOutcome::Stopped => Ok(None),
@@ -436,7 +437,8 @@ impl SourceReader {
         file: &FileBuffer,
         messages: &[Message],
         position: Option<&Position>,
-        (source, outcome): (&mut dyn Source, &mut SourceReaderOutcome),
+        source: &mut dyn Source,
+        outcome: &mut SourceReaderOutcome,
     ) -> Result<BatchAppendOutcome, StopReason> {
         let mut backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
         let mut explained = false;
@@ -461,7 +463,7 @@ impl SourceReader {
                     return Ok(BatchAppendOutcome::Ticket(ticket));
                 }
                 Err(LogError::Failed(AppendError::TooLarge { bytes, max })) => {
-                    return Ok(BatchAppendOutcome::TooLarge((bytes, max)));
+                    return Ok(BatchAppendOutcome::TooLarge(ExcessSize { bytes, max }));
                 }
                 Err(LogError::Full(error)) => {
                     tracing::warn!(

@@ -148,7 +148,8 @@ impl EvaluatorCounters {
     /// Claims the messages below `end` at the steps that lead to any of the given sinks.
     pub(crate) fn begin(
         &mut self,
-        (graph, counters): (&CompiledGraph, &GraphCounters),
+        graph: &CompiledGraph,
+        counters: &GraphCounters,
         sinks: SinkSet,
         end: u64,
     ) {

@@ -118,7 +118,8 @@ impl SpanRecorder {
     /// Records the outcome and duration of writing a message to a sink.
     pub(crate) fn delivered(
         &self,
-        (workflow, sink): (&Text, &Text),
+        workflow: &Text,
+        sink: &Text,
         message: &Message,
         duration: Duration,
         error: Option<&str>,
@@ -174,7 +175,7 @@ mod tests {
         let mut receiver = spans.collect(0.0, 8).unwrap();
         spans.received(&workflow, &mut message);
         let duration = Duration::from_millis(5);
-        spans.delivered((&workflow, &"s".into()), &message, duration, Some("no"));
+        spans.delivered(&workflow, &"s".into(), &message, duration, Some("no"));
         let ingested = receiver.try_recv().unwrap();
         let delivered = receiver.try_recv().unwrap();
         assert_eq!(

@@ -176,6 +176,14 @@ fn merge_errors<'a>(errors: impl Iterator<Item = &'a OngoingError>) -> Option<On
     })
 }
 
+/// Identifies one writer of a sink.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SinkLane {
+    /// Index of the sink in the plan.
+    pub(crate) sink: usize,
+    pub(crate) lane: usize,
+}
+
 /// Shared handle through which a workflow's components report their status.
 #[derive(Clone, Debug)]
 pub(crate) struct WorkflowStatusReporter {
@@ -255,11 +263,11 @@ impl WorkflowStatusReporter {
 
     /// Sets or clears a sink's error.
     pub(crate) fn set_sink_error(&self, sink: usize, reason: Option<String>) {
-        self.set_lane_error((sink, 0), reason);
+        self.set_lane_error(SinkLane { sink, lane: 0 }, reason);
     }
 
     /// Sets or clears the error of one lane of a sink.
-    pub(crate) fn set_lane_error(&self, (sink, lane): (usize, usize), reason: Option<String>) {
+    pub(crate) fn set_lane_error(&self, SinkLane { sink, lane }: SinkLane, reason: Option<String>) {
         if let Some(state) = self.lock().sinks.get_mut(sink) {
             update_error(&mut state.lane(lane).error, reason);
         }
@@ -269,7 +277,7 @@ impl WorkflowStatusReporter {
     /// delivered.
     pub(crate) fn set_oldest_in_flight(
         &self,
-        (sink, lane): (usize, usize),
+        SinkLane { sink, lane }: SinkLane,
         oldest_ms: Option<i64>,
     ) {
         if let Some(state) = self.lock().sinks.get_mut(sink) {

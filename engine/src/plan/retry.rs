@@ -8,7 +8,8 @@ const DEFAULT_RETRIES: u32 = 3;
 
 impl RetryPlan {
     /// The value of [`max_retries`](Self::max_retries) when it is not set. A rejected message then
-    /// becomes a dead letter immediately, and [`OnOutage::DeadLetter`](super::OnOutage::DeadLetter) gives up after 3 retries.
+    /// becomes a dead letter immediately, and
+    /// [`OnOutage::DeadLetter`](super::OnOutage::DeadLetter) gives up after 3 retries.
     pub const UNSET: u32 = u32::MAX - 1;
 
     /// Returns the number of retries for a message that the sink rejected.
@@ -16,7 +17,8 @@ impl RetryPlan {
         self.explicit_retries().unwrap_or(0)
     }
 
-    /// Returns the number of retries during an outage before [`OnOutage::DeadLetter`](super::OnOutage::DeadLetter) gives up.
+    /// Returns the number of retries during an outage before
+    /// [`OnOutage::DeadLetter`](super::OnOutage::DeadLetter) gives up.
     pub fn outage_retries(&self) -> u32 {
         self.explicit_retries().unwrap_or(DEFAULT_RETRIES)
     }

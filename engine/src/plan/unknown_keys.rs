@@ -1,7 +1,7 @@
 //! Finds keys that a step's configuration does not define.
 //!
 //! Graph compilation ignores them, because graphs stored by earlier releases, in the metadata store
-//! or with a backlog, may contain some. [`validate`](crate::validation::check()) rejects them in every new
+//! or with a backlog, may contain some. [`check`](crate::check()) rejects them in every new
 //! definition.
 
 use hermod_sdk::{ConfigProblem, nearest};
@@ -27,18 +27,19 @@ pub(super) fn describe(key: &str, known: &[&str], unlisted: &[&str]) -> String {
 pub(crate) fn find_unknown_keys(
     value: &Value,
     schema: &Value,
-    (pointer, common): (&str, &[&str]),
+    pointer: &str,
+    common: &[&str],
     found: &mut Vec<ConfigProblem>,
 ) {
     // An optional object is `anyOf: [object, null]`.
     for branch in schema["anyOf"].as_array().into_iter().flatten() {
-        find_unknown_keys(value, branch, (pointer, common), found);
+        find_unknown_keys(value, branch, pointer, common, found);
     }
     match (value, schema["properties"].as_object()) {
         (Value::Array(items), _) if schema["items"].is_object() => {
             for (index, item) in items.iter().enumerate() {
                 let pointer = format!("{pointer}/{index}");
-                find_unknown_keys(item, &schema["items"], (&pointer, &[]), found);
+                find_unknown_keys(item, &schema["items"], &pointer, &[], found);
             }
         }
         (Value::Object(members), Some(properties)) => {
@@ -46,7 +47,7 @@ pub(crate) fn find_unknown_keys(
             for (key, member) in members {
                 let pointer = format!("{pointer}/{}", escape(key));
                 if let Some(property) = properties.get(key) {
-                    find_unknown_keys(member, property, (&pointer, &[]), found);
+                    find_unknown_keys(member, property, &pointer, &[], found);
                 } else {
                     let message = describe(key, &known, common);
                     found.push(ConfigProblem { pointer, message });

@@ -1,5 +1,7 @@
 //! Searches the messages retained in a workflow's buffer, newest first, and resends them.
 
+use std::ops::Range;
+
 use hermod_sdk::Text;
 use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use memchr::memmem::Finder;
@@ -75,7 +77,7 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
     let (name, stream) = stream_of(log, workflow)?;
     let bounds = log.bounds(stream)?;
     let (first, end) = (bounds.first.0, bounds.durable.0);
-    let seq_at = |at_ms| seek::first_at(log, stream, (first, end), at_ms);
+    let seq_at = |at_ms| seek::first_at(log, stream, first..end, at_ms);
     let low = filter.from_ms.map_or(first, seq_at);
     let high = filter.until_ms.map_or(end, seq_at);
     let mut high = filter.before.map_or(high, |before| before.min(high));
@@ -97,7 +99,7 @@ pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<Browse
     let mut searched = 0;
     while high > low && result.messages.len() < filter.limit && searched < SCAN_BYTES_MAX {
         let from = high.saturating_sub(CHUNK).max(low);
-        let mut chunk = search.read((from, high), &mut searched);
+        let mut chunk = search.read(from..high, &mut searched);
         chunk.reverse();
         let remaining = filter.limit - result.messages.len();
         high = match chunk.get(remaining.saturating_sub(1)) {
@@ -122,12 +124,12 @@ struct BufferSearch<'a> {
 impl BufferSearch<'_> {
     /// Reads the matching messages in a sequence range, in order. Skips damaged records, which the
     /// workflow has already reported.
-    fn read(&self, (from, until): (u64, u64), searched: &mut usize) -> Vec<BufferedMessage> {
+    fn read(&self, seqs: Range<u64>, searched: &mut usize) -> Vec<BufferedMessage> {
         let mut result = Vec::new();
-        let mut next = from;
-        while next < until {
+        let mut next = seqs.start;
+        while next < seqs.end {
             let limit = LogReadLimit {
-                records: (until - next) as usize,
+                records: (seqs.end - next) as usize,
                 bytes: 8 << 20,
             };
             let records = self
@@ -207,7 +209,7 @@ impl Workflow {
         let (reader, owned_request) = (log.clone(), request.clone());
         let (name, stream) = (replay_buffer.name().clone(), replay_buffer.stream());
         let read = tokio::task::spawn_blocking(move || {
-            read_for_resend(&reader, (name, stream), &owned_request, matcher)
+            read_for_resend(&reader, name, stream, &owned_request, matcher)
         });
         let (replays, next) = read.await.unwrap_or_default();
         if !replays.is_empty() {
@@ -242,10 +244,25 @@ const RESEND_LIMITS: (usize, usize) = (1_000, 4 << 20);
 
 type ReplayedMessages = Vec<(hermod_sdk::Message, ReplayInfo)>;
 
+/// Addresses a message to the requested sinks, at the stage where it entered the workflow before.
+fn resend_info(earlier: Option<ReplayInfo>, request: &ResendRequest) -> ReplayInfo {
+    let sinks = request.sinks.clone();
+    let target = match earlier.map(|replay| replay.target) {
+        Some(ReplayTarget::Sinks(_)) => ReplayTarget::Sinks(sinks),
+        Some(ReplayTarget::Graph(_)) => ReplayTarget::Graph(sinks),
+        Some(ReplayTarget::Decoder(_)) | None => ReplayTarget::Decoder(sinks),
+    };
+    ReplayInfo {
+        target,
+        origin: None,
+    }
+}
+
 /// Reads the messages to resend, along with their replay targets.
 fn read_for_resend(
     log: &Log,
-    (name, stream): (Text, StreamId),
+    name: Text,
+    stream: StreamId,
     request: &ResendRequest,
     matcher: TextMatcher,
 ) -> (ReplayedMessages, Option<u64>) {
@@ -301,19 +318,7 @@ fn read_for_resend(
             // A resent message must not advance the source position, and counts as ingested now.
             message.position = None;
             message.ingest_time_ms = now_ms;
-            let sinks = request.sinks.clone();
-            let target = match replay.map(|replay| replay.target) {
-                Some(ReplayTarget::Sinks(_)) => ReplayTarget::Sinks(sinks),
-                Some(ReplayTarget::Graph(_)) => ReplayTarget::Graph(sinks),
-                Some(ReplayTarget::Decoder(_)) | None => ReplayTarget::Decoder(sinks),
-            };
-            replays.push((
-                message,
-                ReplayInfo {
-                    target,
-                    origin: None,
-                },
-            ));
+            replays.push((message, resend_info(replay, request)));
         }
     }
     let more = next < until

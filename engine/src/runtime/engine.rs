@@ -103,7 +103,7 @@ impl Engine {
         self.ensure_not_running(&plan.id)?;
         let options = &self.inner.options;
         let remote_buffer = match buffer_sink {
-            Some(sink_config) => Some(self.open_remote_buffer(&plan, sink_config).await?),
+            Some((sink, replicas)) => Some(self.open_remote_buffer(&plan, sink, replicas).await?),
             None => None,
         };
         let log = remote_buffer.as_ref().map(|buffer| buffer.log.clone());
@@ -137,14 +137,15 @@ impl Engine {
             }
             None
         };
-        self.run(plan, takeover, (log, remote_buffer), dead_letter_sink)
+        self.run(plan, takeover, log, remote_buffer, dead_letter_sink)
     }
 
     /// Opens the log of a workflow that uses a remote buffer.
     async fn open_remote_buffer(
         &self,
         plan: &WorkflowPlan,
-        (sink, replicas): (SinkPlan, Option<u8>),
+        sink: SinkPlan,
+        replicas: Option<u8>,
     ) -> Result<RemoteBufferLog, StartError> {
         let workflow = &plan.id;
         let unusable = |reason: String| StartError::Corrupt {
@@ -199,9 +200,9 @@ impl Engine {
             .extend(state::OperatorPlaceholder::sink_plans(&plan.graph));
         let log = self.log().ok_or(StartError::NoLog)?;
         let dropped = &self.inner.options.drop_removed_sinks;
-        let takeover = takeover::take_over_orphan(&log, &plan, dropped, (scope, epoch)).await?;
+        let takeover = takeover::take_over_orphan(&log, &plan, dropped, scope, epoch).await?;
         takeover.versions.connect(&lookups);
-        self.run(plan, takeover, (Some(log), None), None)
+        self.run(plan, takeover, Some(log), None, None)
     }
 
     /// Lists the buffers on this node's disk, both active and orphaned.
@@ -309,7 +310,8 @@ impl Engine {
         &self,
         plan: WorkflowPlan,
         takeover: WorkflowTakeover,
-        (log, remote_buffer): (Option<DataLog>, Option<RemoteBufferLog>),
+        log: Option<DataLog>,
+        remote_buffer: Option<RemoteBufferLog>,
         dead_letter_sink: Option<(SinkPlan, u64)>,
     ) -> Result<Workflow, StartError> {
         let letters = log
@@ -320,8 +322,8 @@ impl Engine {
         if let Some(letters) = letters.as_ref().filter(|_| dead_letter_sink.is_some()) {
             letters.track_closed()?;
         }
-        let environment = (options, self.inner.resources.clone());
-        let mut pipeline = Pipeline::new(plan, takeover, (log, letters), environment)?;
+        let resources = self.inner.resources.clone();
+        let mut pipeline = Pipeline::new(plan, takeover, log, letters, options, resources)?;
         // A remote buffer has its own log, and its server enforces the limits.
         if remote_buffer.is_none() {
             pipeline.enforce_quota();

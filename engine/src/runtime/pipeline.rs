@@ -137,53 +137,47 @@ impl Pipeline {
     pub(crate) fn new(
         plan: WorkflowPlan,
         takeover: WorkflowTakeover,
-        (log, dead_letters): (Option<DataLog>, Option<DeadLetterQueue>),
-        (options, resources): (EngineOptions, EngineResources),
+        log: Option<DataLog>,
+        dead_letters: Option<DeadLetterQueue>,
+        options: EngineOptions,
+        resources: EngineResources,
     ) -> Result<Self, StartError> {
         let drains = takeover.is_draining_orphan(&plan);
         let ended = CancellationToken::new();
-        let WorkflowTakeover {
-            epoch,
-            scope,
-            buffer,
-            cursors,
-            position,
-            generation,
-            versions,
-            only_replays,
-            replica,
-        } = takeover;
-        let progress = Arc::new(DeliveryProgress::new(&cursors, buffer.ring()));
+        let (buffer, position) = (takeover.buffer, takeover.position);
+        let progress = Arc::new(DeliveryProgress::new(&takeover.cursors, buffer.ring()));
         let status = WorkflowStatusReporter::new(plan.sinks.len());
         let auto_replays = plan.replays_automatically() && dead_letters.is_some() && !drains;
         let recovery = Arc::new(ReplayCoordinator::new(auto_replays));
         let inputs = (!drains).then(|| {
-            let shared_state = (&buffer, &progress, &recovery);
-            open_inputs(&plan, shared_state, &status, &options, &ended)
+            open_inputs(
+                &plan, &buffer, &progress, &recovery, &status, &options, &ended,
+            )
         });
         let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
         let ring_position = matches!(buffer, WorkflowBuffer::Ring(_)) && source.is_some();
         let checkpoint = Checkpointer::new(CheckpointSetup {
             log: log.clone(),
             plan: &plan,
-            scope: scope.clone(),
-            epoch,
+            scope: takeover.scope.clone(),
+            epoch: takeover.epoch,
             buffer: buffer.clone(),
             position_key: ring_position.then(|| keys::position(&plan.id, &plan.source.id)),
             progress: &progress,
-            replica,
+            replica: takeover.replica,
             supports_savepoints: savepoint::are_supported(&plan),
             start_position: position.clone(),
         });
-        init_metrics(&versions, (&plan, &progress), &options.metrics);
+        let metrics = &options.metrics;
+        init_metrics(&takeover.versions, &plan, &progress, metrics);
         let shared = PipelineShared {
             start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
             recovery,
             flows: flows(&plan),
-            versions,
+            versions: takeover.versions,
             taps: Arc::default(),
-            scope,
-            epoch,
+            scope: takeover.scope,
+            epoch: takeover.epoch,
             buffer,
             progress,
             status,
@@ -196,10 +190,11 @@ impl Pipeline {
             plan,
         };
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
-        let isolation = (resources.compute, crash_registration.as_ref());
+        let (compute, registration) = (resources.compute, crash_registration.as_ref());
+        let only_replays = takeover.only_replays;
         Ok(Self {
-            operators: operator_runners(&shared, log.as_ref(), &options.metrics)?,
-            evaluator: evaluator(&shared, only_replays, isolation, &options.metrics),
+            operators: operator_runners(&shared, log.as_ref(), metrics)?,
+            evaluator: evaluator(&shared, only_replays, compute, registration, metrics),
             shared: Arc::new(shared),
             checkpoint: Arc::new(checkpoint),
             options,
@@ -208,7 +203,7 @@ impl Pipeline {
             source,
             position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
             position,
-            generation,
+            generation: takeover.generation,
             stop_reading: CancellationToken::new(),
             dead_letter_sink: None,
             crash_registration,
@@ -438,7 +433,7 @@ impl Pipeline {
                 end: end.clone(),
             };
             let delivery = self.delivery(index, halt.clone());
-            let writer = self.writer((tasks, report), delivery, cursors[index]);
+            let writer = self.writer(tasks, report, delivery, cursors[index]);
             let (probes, sink) = (probes.clone(), sink.clone());
             let recovery = self.shared.recovery.clone();
             self.start(tasks, "delivery", report, async move {
@@ -476,7 +471,8 @@ impl Pipeline {
     /// the single writer.
     fn writer(
         &self,
-        (tasks, report): (&TaskGroup, &mpsc::Sender<(&'static str, StopReason)>),
+        tasks: &TaskGroup,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
         delivery: SinkDelivery,
         cursor: u64,
     ) -> FeedConsumer {
@@ -559,7 +555,8 @@ fn next_seqs(buffer: &WorkflowBuffer, dead_letters: Option<&DeadLetterQueue>) ->
 
 fn init_metrics(
     versions: &GraphVersions,
-    (plan, progress): (&WorkflowPlan, &DeliveryProgress),
+    plan: &WorkflowPlan,
+    progress: &DeliveryProgress,
     metrics: &EngineMetrics,
 ) {
     let source = [&*plan.id, &*plan.source.id];
@@ -613,7 +610,8 @@ fn operator_runners(
 fn evaluator(
     shared: &PipelineShared,
     only_replays: bool,
-    (compute, registration): (Arc<ComputePool>, Option<&CrashRegistration>),
+    compute: Arc<ComputePool>,
+    registration: Option<&CrashRegistration>,
     metrics: &EngineMetrics,
 ) -> EvaluatorContext {
     let plan = &shared.plan;

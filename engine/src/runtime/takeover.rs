@@ -146,29 +146,29 @@ pub(crate) async fn take_over(
     let (cursors, removed) = if is_fenced {
         (vec![end; plan.sinks.len()], Vec::new())
     } else {
-        let stream = (buffer.stream(), end);
-        let removed = removed_sinks(log.log(), plan, &plan.id, stream, drop_removed)?;
+        let stream = buffer.stream();
+        let removed = removed_sinks(log.log(), plan, &plan.id, stream, end, drop_removed)?;
         (cursors(log.log(), plan, &plan.id, &buffer, end), removed)
     };
     let low = cursors.iter().copied().min().unwrap_or(end);
-    let versions = versions(log, plan, (&plan.id, is_fenced), &buffer, low)?;
-    let closed = sink_watermark::registers(log.log(), plan, &buffer, (epoch, end));
+    let versions = versions(log, plan, &plan.id, is_fenced, &buffer, low)?;
+    let closed = sink_watermark::registers(log.log(), plan, &buffer, epoch, end);
     let savepoint = ownership.filter(|_| fresh);
     let savepoint = savepoint.and_then(|owner| owner.replica.remembered());
-    let restored = RestoredOperatorState::read(savepoint, log.log(), plan, (buffer.stream(), end))?;
+    let restored = RestoredOperatorState::read(savepoint, log.log(), plan, buffer.stream(), end)?;
     let fenced_buffer = is_fenced.then(|| orphaned::classify(log.log(), &plan.id));
     log.append(|| {
         let mut batch = Batch::new();
         if let Some(fenced_buffer) = &fenced_buffer {
             orphaned::retire(log.log(), &plan.id, fenced_buffer, &mut batch);
         }
-        record_owner(plan, (epoch, latest), ownership, &mut batch);
+        record_owner(plan, epoch, latest, ownership, &mut batch);
         if let WorkflowBuffer::File(file) = &buffer {
             // Retained messages still need their row schemas.
             if low == end && (plan.retention().is_none() || file.bounds().0 == end) {
                 row_schemas::remove_all(log.log(), file.name(), &mut batch);
             }
-            record_buffer(plan, file, (epoch, &cursors), &mut batch);
+            record_buffer(plan, file, epoch, &cursors, &mut batch);
         }
         for name in &removed {
             batch.unset(name);
@@ -203,7 +203,8 @@ pub(crate) async fn take_over(
 /// Adds the new owner's epoch and store to `batch`.
 fn record_owner(
     plan: &WorkflowPlan,
-    (epoch, latest): (u64, u64),
+    epoch: u64,
+    latest: u64,
     ownership: Option<&WorkflowOwnership>,
     batch: &mut Batch,
 ) {
@@ -220,7 +221,8 @@ fn record_owner(
 fn record_buffer(
     plan: &WorkflowPlan,
     file: &FileBuffer,
-    (epoch, cursors): (u64, &[u64]),
+    epoch: u64,
+    cursors: &[u64],
     batch: &mut Batch,
 ) {
     batch.set(&keys::buffer(&plan.id), file.name().as_bytes());
@@ -294,17 +296,18 @@ pub(crate) async fn take_over_orphan(
     log: &DataLog,
     plan: &WorkflowPlan,
     drop_removed: &[Text],
-    (scope, epoch): (&str, u64),
+    scope: &str,
+    epoch: u64,
 ) -> Result<WorkflowTakeover, StartError> {
     let missing = || corrupt(&keys::buffer(scope), &"the buffer does not exist");
     let (name, stream) = orphaned::stream_of(log.log(), scope).ok_or_else(missing)?;
     let buffer = WorkflowBuffer::File(Arc::new(FileBuffer::new(log.clone(), name.into(), stream)));
     let (_, end) = buffer.bounds();
     // I3: the backlog of a removed sink is discarded only when it is named explicitly.
-    removed_sinks(log.log(), plan, scope, (buffer.stream(), end), drop_removed)?;
+    removed_sinks(log.log(), plan, scope, buffer.stream(), end, drop_removed)?;
     let cursors = cursors(log.log(), plan, scope, &buffer, end);
     let low = cursors.iter().copied().min().unwrap_or(end);
-    let versions = versions(log, plan, (scope, false), &buffer, low)?;
+    let versions = versions(log, plan, scope, false, &buffer, low)?;
     log.append(|| {
         let mut batch = Batch::new();
         batch.set(&keys::epoch(scope), &epoch.to_le_bytes());
@@ -417,7 +420,8 @@ fn removed_sinks(
     log: &Log,
     plan: &WorkflowPlan,
     scope: &str,
-    (stream, end): (&Text, u64),
+    stream: &Text,
+    end: u64,
     drop_removed: &[Text],
 ) -> Result<Vec<String>, StartError> {
     let prefix = keys::cursors(scope);
@@ -474,7 +478,8 @@ impl GraphVersionUpdate {
 fn versions(
     log: &DataLog,
     plan: &WorkflowPlan,
-    (scope, is_fenced): (&str, bool),
+    scope: &str,
+    is_fenced: bool,
     buffer: &WorkflowBuffer,
     low: u64,
 ) -> Result<GraphVersionUpdate, StartError> {

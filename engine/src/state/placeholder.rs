@@ -22,7 +22,7 @@ use crate::{
 pub(super) type OperatorOpenFuture<'a, T> =
     std::pin::Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// Placeholder for a stateful operator in a plan. A [`OperatorRunner`](super::OperatorRunner)
+/// Placeholder for a stateful operator in a plan. An [`OperatorRunner`](super::OperatorRunner)
 /// replaces it when the workflow runs.
 pub(crate) struct OperatorPlaceholder(&'static str);
 

@@ -7,7 +7,7 @@
 //! | `buffer/{workflow}` | register | name of the workflow's current buffer stream |
 //! | `epoch/{workflow}` | register | epoch of the last owner, u64 |
 //! | `defaults/{workflow}` | register | 1 if the workflow first ran on this node after documents could get their own keys; see [`super::epoch`] |
-//! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`crate::buffer::checkpoint`]) |
+//! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`super::cursor`]) |
 //! | `closed/{workflow}/{sink}` | register | end of the buffer when a transactional sink was last closed, until it is reopened ([`crate::buffer::sink_watermark`]) |
 //! | `graph/{workflow}/{from}/{part}` | register | graph version for messages from this sequence number on |
 //! | `position/{workflow}/{source}` | register | a source's position |
@@ -20,7 +20,7 @@
 //! | `level/{workflow}` | register | acknowledgment level at which the buffer is written |
 //! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
 //! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
-//! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::graph::operator`]) |
+//! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::state`]) |
 //! | `node` | register | the node's random ID, u64 |
 //!
 //! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a

@@ -103,12 +103,7 @@ pub(super) fn sources(
             opener,
         });
         add(
-            &mut found,
-            "source",
-            common.id,
-            &section,
-            (plan, node),
-            report,
+            &mut found, "source", common.id, &section, plan, node, report,
         );
     }
     found
@@ -183,14 +178,7 @@ pub(super) fn sinks(
             factory,
             delivery,
         });
-        add(
-            &mut found,
-            "sink",
-            common.id,
-            &section,
-            (plan, node),
-            report,
-        );
+        add(&mut found, "sink", common.id, &section, plan, node, report);
     }
     found
 }
@@ -281,7 +269,8 @@ fn add<T>(
     role: &str,
     id: &str,
     section: &DocumentSection<'_>,
-    (plan, node): (Option<T>, Map<String, Value>),
+    plan: Option<T>,
+    node: Map<String, Value>,
     report: &mut ValidationReport,
 ) {
     if found.iter().any(|candidate| candidate.id == id) {

@@ -114,8 +114,8 @@ fn assemble(
     let pointers: Vec<_> = pointers.collect();
     let mut used = used_sinks(&draft, sinks, &auxiliary, report);
     let lookups = lookup_source::lookup_sources(&draft, sources, report);
-    let sharded = (&used.plans[..], &pointers[..]);
-    head.sharding.apply(&mut draft, sharded, report);
+    head.sharding
+        .apply(&mut draft, &used.plans, &pointers, report);
     let source = used_source(&draft, sources, report);
     let graph = draft.check(&used.ids, report);
     if let Some(graph) = &graph {

@@ -9,7 +9,7 @@ use super::{
     workflow_tests::answers,
 };
 use crate::{
-    graph::{EvaluationOutput, GraphObserver, SinkSet},
+    graph::{EvaluationOutput, GraphInput, GraphObserver, SinkSet},
     observe::preview::MessagePreview,
     primitives::clock,
 };
@@ -90,7 +90,7 @@ pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, Conf
     let responses = tests.into_iter().flatten();
     let responses = responses.filter_map(|test| test.get("answers")?.as_object());
     out.lookups = answers::lookup_results(responses, graph);
-    graph.enter((message, false), sinks, &mut out, &mut recorder);
+    graph.enter(GraphInput::decoded(message), sinks, &mut out, &mut recorder);
     Ok(DryRunTrace {
         more: out.is_unfinished(),
         ..recorder.trace

@@ -64,7 +64,8 @@ impl ShardingSettings {
     pub(super) fn apply(
         &self,
         draft: &mut DraftGraph,
-        (plans, pointers): (&[SinkPlan], &[(String, String)]),
+        plans: &[SinkPlan],
+        pointers: &[(String, String)],
         report: &mut ValidationReport,
     ) {
         for plan in plans {

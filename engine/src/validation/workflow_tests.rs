@@ -21,7 +21,7 @@ use super::keys::{TESTS, TESTS_MUST_PASS};
 use crate::{
     ValidatedWorkflow, WorkflowPlan,
     graph::{
-        CompiledGraph, EvaluationOutput, GraphObserver, GraphTarget, SinkSet,
+        CompiledGraph, EvaluationOutput, GraphInput, GraphObserver, GraphTarget, SinkSet,
         operator::OperatorSimulator,
     },
     plan::{DocumentSection, UnparsedKeys, ValidationReport},
@@ -359,7 +359,12 @@ fn evaluate_test(
     let all = SinkSet::all(sinks + operators.len());
     let mut boundaries = InputBoundaries::default();
     for message in &case.messages {
-        graph.enter((message.clone(), true), all, out, &mut SilentObserver);
+        graph.enter(
+            GraphInput::raw(message.clone()),
+            all,
+            out,
+            &mut SilentObserver,
+        );
         boundaries.record(out);
     }
     let mut rejections = Vec::new();
@@ -379,7 +384,7 @@ fn evaluate_test(
         }
         emitted.extend(simulator.finish());
         for message in emitted {
-            graph.enter((message, false), all, out, &mut SilentObserver);
+            graph.enter(GraphInput::decoded(message), all, out, &mut SilentObserver);
             boundaries.record(out);
         }
     }

@@ -53,7 +53,7 @@ fn blocked_by(
             first_ms: Some(10),
         })
     };
-    let blocker = lines.find_blocker(&SINK, (buffer_seq, &message(key)), replay_of);
+    let blocker = lines.find_blocker(&SINK, buffer_seq, &message(key), replay_of);
     blocker.map(|blocker| blocker.seq)
 }
 

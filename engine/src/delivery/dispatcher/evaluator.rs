@@ -13,12 +13,12 @@ use prometheus::IntCounter;
 use super::{
     GraphVersion, GraphVersions, SinkWork, TURN, TransactionBoundaries, TransactionalSources,
     failures::{FailedMessage, FailureRecorder},
-    preparation::{prepare, prepare_encoders},
+    preparation::{OutageReporter, prepare, prepare_encoders},
 };
 use crate::{
     buffer::{BufferEntry, progress::DeliveryProgress},
     dead_letter::{DeadLetterQueue, crash_guard::CrashWatch},
-    graph::{EvaluationOutput, SinkSet},
+    graph::{EvaluationOutput, GraphInput, SinkSet},
     observe::{
         counters::EvaluatorCounters,
         metrics::EngineMetrics,
@@ -234,9 +234,7 @@ impl GraphEvaluator {
         entries: Vec<BufferEntry>,
         enabled_sinks: SinkSet,
     ) -> Result<(EvaluatedChunk, Vec<FailedMessage>), StopReason> {
-        let expected = |sink| usize::from(enabled_sinks.contains(sink)) * entries.len();
-        let sinks = 0..self.sinks.len();
-        let mut records: Vec<_> = sinks.map(expected).map(Vec::with_capacity).collect();
+        let mut records = self.allocate_records(enabled_sinks, entries.len());
         let end = entries.last().map_or(0, |entry| entry.seq + 1);
         let computes = self.versions.computes();
         // Without steps the chunk cannot end early, so its position is known up front.
@@ -264,26 +262,25 @@ impl GraphEvaluator {
             let version = match current.take() {
                 Some(current) if Arc::ptr_eq(&current, version) => current,
                 before => {
-                    self.switch_version((before, version.clone()), enabled_sinks, end)
+                    self.switch_version(before, version.clone(), enabled_sinks, end)
                         .await?
                 }
             };
             if let Some(decoder) = version.graph.decoder_of(&entry.message)
                 && self.needs_decoding(&entry)
             {
-                let reporting = (&self.status, &self.workflow);
-                prepare(decoder, &entry.message, reporting).await?;
+                prepare(decoder, &entry.message, self.outage_reporter()).await?;
             }
             let mut into = ChunkOutput {
                 records: &mut records,
                 failures: &mut failures,
             };
-            let (following, route) = (entries.as_slice(), (&*version, enabled_sinks));
+            let (following, sinks) = (entries.as_slice(), enabled_sinks);
             if let Some(key) = self.crash_key(&entry) {
-                self.evaluate_guarded((entry, key), following, route, &mut into)
+                self.evaluate_guarded(entry, key, following, &version, sinks, &mut into)
                     .await?;
             } else if version.has_lookups {
-                self.evaluate_with_lookups((entry, None), following, route, &mut into)
+                self.evaluate_with_lookups(entry, None, following, &version, sinks, &mut into)
                     .await?;
             } else {
                 self.evaluate_one(entry, &version, enabled_sinks, &mut into);
@@ -310,20 +307,30 @@ impl GraphEvaluator {
         Ok((chunk, failures))
     }
 
+    /// Returns an empty record list for each sink, with room for `count` records if it is enabled.
+    fn allocate_records(&self, enabled_sinks: SinkSet, count: usize) -> Vec<Vec<SinkRecord>> {
+        let expected = |sink| usize::from(enabled_sinks.contains(sink)) * count;
+        let sinks = 0..self.sinks.len();
+        sinks.map(expected).map(Vec::with_capacity).collect()
+    }
+
+    fn outage_reporter(&self) -> OutageReporter<'_> {
+        OutageReporter {
+            status: &self.status,
+            workflow: &self.workflow,
+        }
+    }
+
     /// Switches to another graph version for messages below `end`.
     async fn switch_version(
         &mut self,
-        (before, version): (Option<Arc<GraphVersion>>, Arc<GraphVersion>),
+        before: Option<Arc<GraphVersion>>,
+        version: Arc<GraphVersion>,
         enabled_sinks: SinkSet,
         end: u64,
     ) -> Result<Arc<GraphVersion>, StopReason> {
         self.end(before.as_deref());
-        prepare_encoders(
-            &version.graph,
-            enabled_sinks,
-            (&self.status, &self.workflow),
-        )
-        .await?;
+        prepare_encoders(&version.graph, enabled_sinks, self.outage_reporter()).await?;
         self.begin(&version, enabled_sinks, end);
         Ok(version)
     }
@@ -409,7 +416,7 @@ impl GraphEvaluator {
                 }
                 return true;
             }
-            graph.enter((message, is_raw), enabled_sinks, out, counting);
+            graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, counting);
         } else {
             let entered = &message.clone();
             let tapped = &mut TapObserver {
@@ -420,7 +427,7 @@ impl GraphEvaluator {
             if version.has_lookups {
                 let (events, filtered) = (&mut self.deferred_events, out.filtered);
                 events.keeps_messages = !tapped.sessions.is_empty();
-                graph.enter((message, is_raw), enabled_sinks, out, events);
+                graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, events);
                 if out.lookups.has_missing() {
                     events.clear();
                     out.undo(filtered);
@@ -428,7 +435,7 @@ impl GraphEvaluator {
                 }
                 events.replay(entered, tapped);
             } else {
-                graph.enter((message, is_raw), enabled_sinks, out, tapped);
+                graph.enter(GraphInput { message, is_raw }, enabled_sinks, out, tapped);
             }
         }
         for (messages, output) in self.out.by_sink.iter_mut().zip(output.records.iter_mut()) {
@@ -473,7 +480,7 @@ impl GraphEvaluator {
             counters: tally,
             ..
         } = version;
-        self.counting.begin((graph, tally), enabled_sinks, end);
+        self.counting.begin(graph, tally, enabled_sinks, end);
         self.tap_sessions = self.taps.begin_chunk(graph);
     }
 

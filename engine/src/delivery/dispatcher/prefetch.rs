@@ -46,7 +46,7 @@ impl ChunkPrefetcher {
         let cancelled = tasks.cancelled().clone();
         tasks.spawn("ahead", async move {
             tokio::select! {
-                () = prefetch(reader, (&versions, crash_watch.as_ref()), &sender) => {}
+                () = prefetch(reader, &versions, crash_watch.as_ref(), &sender) => {}
                 () = cancelled.cancelled() => {}
             }
         });
@@ -77,7 +77,8 @@ impl ChunkPrefetcher {
 /// Reads and forwards chunks until an error occurs.
 async fn prefetch(
     mut reader: BufferReader,
-    (versions, crash_watch): (&GraphVersions, Option<&CrashWatch>),
+    versions: &GraphVersions,
+    crash_watch: Option<&CrashWatch>,
     sender: &mpsc::Sender<Result<BufferRead, BufferReadError>>,
 ) {
     loop {

@@ -12,11 +12,18 @@ use crate::{
     primitives::{backoff::Backoff, panics, stop::StopReason},
 };
 
+/// Where the outage of an external dependency is reported.
+#[derive(Clone, Copy)]
+pub(super) struct OutageReporter<'a> {
+    pub(super) status: &'a WorkflowStatusReporter,
+    pub(super) workflow: &'a Text,
+}
+
 /// Waits until a decoder is ready to decode a message.
 pub(super) async fn prepare(
     decoder: &dyn Decoder,
     message: &Message,
-    reporting: (&WorkflowStatusReporter, &Text),
+    reporting: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     // I13: if this panics, decoding the message fails too, which makes it a dead letter.
     let prepared = panics::catch_async(prepare_with_retry(
@@ -31,7 +38,7 @@ pub(super) async fn prepare(
 pub(super) async fn prepare_encoders(
     graph: &CompiledGraph,
     sinks: SinkSet,
-    reporting: (&WorkflowStatusReporter, &Text),
+    reporting: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     for encoder in graph.encoders(sinks) {
         prepare_with_retry(|| encoder.prepare(), "encoded", reporting).await?;
@@ -43,7 +50,7 @@ pub(super) async fn prepare_encoders(
 async fn prepare_with_retry<'a>(
     prepare: impl Fn() -> Option<FormatPrepareFuture<'a>>,
     action: &str,
-    reporting: (&WorkflowStatusReporter, &Text),
+    reporting: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     let context = format!("messages cannot be {action}");
     let mut outage = DependencyOutage::new(&context, reporting);
@@ -63,22 +70,17 @@ async fn prepare_with_retry<'a>(
 /// status.
 pub(super) struct DependencyOutage<'a> {
     context: &'a str,
-    status: &'a WorkflowStatusReporter,
-    workflow: &'a Text,
+    reporting: OutageReporter<'a>,
     backoff: Backoff,
     is_reported: bool,
 }
 
 impl<'a> DependencyOutage<'a> {
     /// Creates an outage tracker. The first argument describes what is blocked in the meantime.
-    pub(super) fn new(
-        context: &'a str,
-        (status, workflow): (&'a WorkflowStatusReporter, &'a Text),
-    ) -> Self {
+    pub(super) fn new(context: &'a str, reporting: OutageReporter<'a>) -> Self {
         Self {
             context,
-            status,
-            workflow,
+            reporting,
             backoff: Backoff::new(Duration::from_millis(100), Duration::from_secs(30)),
             is_reported: false,
         }
@@ -94,8 +96,8 @@ impl<'a> DependencyOutage<'a> {
             return Err(StopReason::failed(format!("{context}: {report}")));
         }
         let reason = format!("{context} yet: {report}");
-        tracing::warn!(workflow = %self.workflow, reason, "dependency unavailable; retrying");
-        self.status.set_reason(Some(reason));
+        tracing::warn!(workflow = %self.reporting.workflow, reason, "dependency unavailable; retrying");
+        self.reporting.status.set_reason(Some(reason));
         self.is_reported = true;
         let retry_after = error.retry_after().unwrap_or_default();
         tokio::time::sleep(retry_after.max(self.backoff.next_delay())).await;
@@ -105,7 +107,7 @@ impl<'a> DependencyOutage<'a> {
     /// Clears the outage from the status.
     pub(super) fn end(&self) {
         if self.is_reported {
-            self.status.set_reason(None);
+            self.reporting.status.set_reason(None);
         }
     }
 }
@@ -155,7 +157,11 @@ mod tests {
                 attempts: AtomicUsize::new(0),
             };
             let message = Message::new("m", "");
-            let prepared = prepare(&registry, &message, (&status, &"w".into())).await;
+            let reporting = OutageReporter {
+                status: &status,
+                workflow: &"w".into(),
+            };
+            let prepared = prepare(&registry, &message, reporting).await;
             assert_eq!(prepared.is_ok(), succeeds);
             assert_eq!(registry.attempts.load(SeqCst), attempts);
             assert_eq!(status.reason(), None);

@@ -101,7 +101,8 @@ impl FieldComparison {
     /// Parses `operator` and `value`, and returns them with the comparison.
     pub(super) fn read(
         section: &mut DocumentSection<'_>,
-        (field, mark): (Option<&ConditionField>, Option<DecimalMark>),
+        field: Option<&ConditionField>,
+        mark: Option<DecimalMark>,
         report: &mut ValidationReport,
     ) -> Option<(Self, &'static str, Option<Value>)> {
         let value = section.raw_value("value");
@@ -131,7 +132,7 @@ impl FieldComparison {
                 let at = section.at("value");
                 (
                     operator.starts_with(['!', 'n']),
-                    build_test(operator, (value, mark), field, &at, report)?,
+                    build_test(operator, value, mark, field, &at, report)?,
                 )
             }
         };
@@ -162,7 +163,8 @@ impl FieldComparison {
 
 fn build_test(
     operator: &str,
-    (value, mark): (&Value, Option<DecimalMark>),
+    value: &Value,
+    mark: Option<DecimalMark>,
     field: Option<&ConditionField>,
     at: &str,
     report: &mut ValidationReport,

@@ -301,8 +301,10 @@ impl AggregateOperator {
     /// Adds a message to its group's session, merging any sessions that it bridges.
     fn extend_session(
         &self,
-        (at_ms, gap): (i64, i64),
-        (group, accumulators): (&MessageGroupKey, &[AggregateAccumulator]),
+        at_ms: i64,
+        gap: i64,
+        group: &MessageGroupKey,
+        accumulators: &[AggregateAccumulator],
         ctx: &mut OperatorContext<'_>,
     ) -> Result<bool, TransformError> {
         let key = StateEncoder::key(SESSIONS).text(&group.0).into_bytes();
@@ -432,7 +434,7 @@ impl StatefulOperator for AggregateOperator {
         let accumulators = accumulators.collect::<Result<Vec<_>, _>>()?;
         let is_on_time = match self.windowing {
             WindowStrategy::Sessions { gap } => {
-                self.extend_session((at_ms, gap), (&group, &accumulators), ctx)?
+                self.extend_session(at_ms, gap, &group, &accumulators, ctx)?
             }
             WindowStrategy::Fixed { .. } => {
                 let watermark = EventTimeClock::watermark(ctx);

@@ -303,7 +303,7 @@ impl StatefulOperator for CollectOperator {
         totals.bytes += bytes;
         let write_value =
             |entry: StateEncoder| entry.time(totals.count as i64).time(totals.bytes as i64);
-        expiry::put(&group, (at_ms, until), write_value, ctx);
+        expiry::put(&group, at_ms, until, write_value, ctx);
         if totals.count >= size {
             self.emit_group(&group, "", ctx);
         }

@@ -134,7 +134,7 @@ impl StatefulOperator for CountOperator {
         };
         let (units, scale) = sum.parts();
         let sum = |entry: StateEncoder| entry.amount(units).byte(scale);
-        expiry::put(&group.0, (now, until), sum, ctx);
+        expiry::put(&group.0, now, until, sum, ctx);
         ctx.emit("", message);
         Ok(())
     }

@@ -103,8 +103,7 @@ impl StatefulOperator for DeduplicateOperator {
             }
             return Ok(());
         }
-        let times = (at_ms, at_ms + self.within);
-        expiry::put(&value, times, |entry| entry, ctx);
+        expiry::put(&value, at_ms, at_ms + self.within, |entry| entry, ctx);
         ctx.emit("", message);
         Ok(())
     }

@@ -25,7 +25,8 @@ pub(super) fn get<'a>(
 /// Stores an entry that expires at `until`, for a message ingested at `at_ms`.
 pub(super) fn put(
     name: &[u8],
-    (at_ms, until): (i64, i64),
+    at_ms: i64,
+    until: i64,
     write_value: impl FnOnce(StateEncoder) -> StateEncoder,
     ctx: &mut OperatorContext<'_>,
 ) {

@@ -54,6 +54,27 @@ impl TypedStep for ForeachStep {
     }
 }
 
+impl ForeachStep {
+    /// Returns the elements of the configured array, or `None` if the field is absent or null.
+    fn items(&self, root: &Value, is_deleted: bool) -> Result<Option<Vec<Value>>, TransformError> {
+        match get_path(root, &self.0.field) {
+            None if is_deleted => {
+                let message = format!(
+                    "the row was deleted, and the source does not provide the previous value of `{}`",
+                    self.0.field
+                );
+                Err(TransformError::new(message))
+            }
+            None | Some(Value::Null) => Ok(None),
+            Some(Value::Array(items)) => Ok(Some(items.clone())),
+            Some(_) => {
+                let message = format!("`{}` is not an array", self.0.field);
+                Err(TransformError::new(message))
+            }
+        }
+    }
+}
+
 impl Transform for ForeachStep {
     fn apply(
         &self,
@@ -67,20 +88,8 @@ impl Transform for ForeachStep {
             message.payload = before.into();
         }
         let root = message.payload.value().map_err(|error| to_error(&error))?;
-        let items = match get_path(root, &self.0.field) {
-            None if is_deleted => {
-                let message = format!(
-                    "the row was deleted, and the source does not provide the previous value of `{}`",
-                    self.0.field
-                );
-                return Err(TransformError::new(message));
-            }
-            None | Some(Value::Null) => return Ok(()),
-            Some(Value::Array(items)) => items.clone(),
-            Some(_) => {
-                let message = format!("`{}` is not an array", self.0.field);
-                return Err(TransformError::new(message));
-            }
+        let Some(items) = self.items(root, is_deleted)? else {
+            return Ok(());
         };
         let rest = if self.0.keep_rest {
             let root = message

@@ -162,7 +162,8 @@ impl LookupStep {
         node: usize,
         mut message: Message,
         has_miss_edge: bool,
-        (outputs, results): (&mut TransformOutputs, &mut LookupResults),
+        outputs: &mut TransformOutputs,
+        results: &mut LookupResults,
     ) -> Result<StepProgress, TransformError> {
         let has_payload = message.operation != Operation::Delete || !message.payload.is_empty();
         let before = message.before.clone();

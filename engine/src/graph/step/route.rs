@@ -116,6 +116,18 @@ fn switch_field(
     None
 }
 
+/// Checks that there is at least one rule, and that a branch remains for the default.
+fn check_rule_count(count: usize) -> Result<(), String> {
+    if (1..NAMED_MAX).contains(&count) {
+        return Ok(());
+    }
+    Err(format!(
+        "has {} entries, but must have between 1 and {}",
+        count,
+        NAMED_MAX - 1
+    ))
+}
+
 fn read(
     section: &mut DocumentSection<'_>,
     key: &'static str,
@@ -135,14 +147,8 @@ fn read(
         normalized.insert("field".to_owned(), field.clone());
     }
     let entries = section.sections(key, report)?;
-    let at = section.at(key);
-    if entries.is_empty() || entries.len() >= NAMED_MAX {
-        let message = format!(
-            "has {} entries, but must have between 1 and {}",
-            entries.len(),
-            NAMED_MAX - 1
-        );
-        report.error(at, message);
+    if let Err(message) = check_rule_count(entries.len()) {
+        report.error(section.at(key), message);
         return None;
     }
     let (mut labels, mut rules, mut values) = (Vec::new(), Vec::new(), Vec::new());

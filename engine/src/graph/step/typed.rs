@@ -118,11 +118,12 @@ pub(super) fn parse_config<C: ConnectorConfig>(
     non_empty.retain(|key, value| {
         !is_empty(value) || COMMON_KEYS.unsupported.iter().all(|(name, _)| name != key)
     });
-    let location = (section.pointer(), &common[..]);
+
     find_unknown_keys(
         &non_empty.into(),
         &schema,
-        location,
+        section.pointer(),
+        &common,
         &mut report.unknown_keys,
     );
     match validate::<C>(&schema, &Value::Object(raw.clone())) {

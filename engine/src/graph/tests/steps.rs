@@ -41,7 +41,12 @@ fn run_step(kind: &str, config: &Value, payload: &Value) -> Result<Vec<String>, 
     let mut out = EvaluationOutput::default();
     let mut counts = zeroed_counts(&graph);
     let message = Message::new("m", payload.to_string());
-    graph.enter((message, true), SinkSet::all(2), &mut out, &mut counts);
+    graph.enter(
+        GraphInput::raw(message),
+        SinkSet::all(2),
+        &mut out,
+        &mut counts,
+    );
     if let Some(failure) = out.failures.first() {
         return Err(failure.reason.clone());
     }
@@ -212,7 +217,12 @@ fn failed_message_takes_error_branch() {
         let graph = compile(&nodes, edges, &["a", "b"]).unwrap_or_else(|error| panic!("{error}"));
         let (mut out, mut counts) = (EvaluationOutput::default(), zeroed_counts(&graph));
         let message = Message::new("m", r#"{"id":"x"}"#);
-        graph.enter((message, true), SinkSet::all(2), &mut out, &mut counts);
+        graph.enter(
+            GraphInput::raw(message),
+            SinkSet::all(2),
+            &mut out,
+            &mut counts,
+        );
         let annotations = out.by_sink.iter().map(|to| {
             let message = to.first()?;
             assert_eq!(message.payload.bytes(), r#"{"id":"x"}"#);

@@ -22,11 +22,9 @@ pub(super) type PipelineInputs = (Option<Arc<dyn SourceFactory>>, Vec<Ingress>);
 
 pub(super) fn open_inputs(
     plan: &WorkflowPlan,
-    (buffer, progress, recovery): (
-        &WorkflowBuffer,
-        &Arc<DeliveryProgress>,
-        &Arc<ReplayCoordinator>,
-    ),
+    buffer: &WorkflowBuffer,
+    progress: &Arc<DeliveryProgress>,
+    recovery: &Arc<ReplayCoordinator>,
     status: &WorkflowStatusReporter,
     options: &EngineOptions,
     ended: &CancellationToken,

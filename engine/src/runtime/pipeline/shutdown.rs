@@ -104,17 +104,7 @@ impl Pipeline {
             savepoints.finish().await;
         }
         if let Some(ended) = ended {
-            self.replicate_last().await;
-            let acks_from_checkpoint = self.shared.plan.acknowledge
-                == AcknowledgmentLevel::Delivered
-                || self.checkpoint.is_replicated();
-            let safe = self
-                .checkpoint
-                .safe
-                .borrow()
-                .clone()
-                .filter(|_| acks_from_checkpoint);
-            ended.finish(safe, &self.shared.plan.id).await;
+            self.finish_source(ended).await;
         }
         let delivered = self.shared.progress.low().next >= end;
         Ok(if complete && delivered {
@@ -122,6 +112,20 @@ impl Pipeline {
         } else {
             WorkflowRunState::Stopped
         })
+    }
+
+    /// Acknowledges the last safe position to the source, and closes it.
+    async fn finish_source(&self, ended: source_reader::SourceReaderOutcome) {
+        self.replicate_last().await;
+        let acks_from_checkpoint = self.shared.plan.acknowledge == AcknowledgmentLevel::Delivered
+            || self.checkpoint.is_replicated();
+        let safe = self
+            .checkpoint
+            .safe
+            .borrow()
+            .clone()
+            .filter(|_| acks_from_checkpoint);
+        ended.finish(safe, &self.shared.plan.id).await;
     }
 
     /// If the input is complete, makes stateful operators emit their pending state, and returns

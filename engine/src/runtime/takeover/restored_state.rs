@@ -25,7 +25,8 @@ impl RestoredOperatorState {
         compressed: Option<Bytes>,
         log: &Log,
         plan: &WorkflowPlan,
-        (buffer, next): (&Text, u64),
+        buffer: &Text,
+        next: u64,
     ) -> Result<Self, StartError> {
         let unreadable = |reason: String| StartError::Corrupt {
             name: "savepoint".to_owned(),

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | flags | u8 | 1 no payload, 2 row schema ID, 4 row schema, 8 unchanged, 16 JSON nulls, 32 table event, 64 headers, 128 more metadata |
 //! | more metadata | u32 count, then name and value as text each | only with flag 128: the pairs that overflow the envelope's count |
-//! | row schema ID | u64 | only with flag 2: the row schema is stored in a register ([`crate::shapes`]) |
+//! | row schema ID | u64 | only with flag 2: the row schema is stored in a register ([`crate::storage::row_schemas`]) |
 //! | row schema | bytes | only with flag 4: the columns as JSON; used by dead letters, which outlive the buffer |
 //! | unchanged, JSON nulls | u16 count, u16 each | column indexes, only with flags 8 and 16 |
 //! | table event | bytes | only with flag 32: JSON |

@@ -3,8 +3,11 @@
 
 use super::{ChunkOutput, GraphEvaluator};
 use crate::{
-    buffer::BufferEntry, dead_letter::crash_guard::CrashEvidence,
-    delivery::dispatcher::GraphVersion, graph::SinkSet, primitives::stop::StopReason,
+    buffer::BufferEntry,
+    dead_letter::crash_guard::CrashEvidence,
+    delivery::dispatcher::GraphVersion,
+    graph::{GraphInput, SinkSet},
+    primitives::stop::StopReason,
 };
 
 impl GraphEvaluator {
@@ -17,9 +20,11 @@ impl GraphEvaluator {
 
     pub(super) async fn evaluate_guarded(
         &mut self,
-        (entry, key): (BufferEntry, u64),
+        entry: BufferEntry,
+        key: u64,
         following: &[BufferEntry],
-        (version, enabled_sinks): (&GraphVersion, SinkSet),
+        version: &GraphVersion,
+        enabled_sinks: SinkSet,
         output: &mut ChunkOutput<'_>,
     ) -> Result<(), StopReason> {
         let (Some(watch), Some((is_raw, sinks))) =
@@ -31,15 +36,16 @@ impl GraphEvaluator {
         };
         let evidence = watch.evidence(key);
         if let Some(evidence) = evidence.filter(|evidence| evidence.is_conclusive()) {
-            let (message, cause) = (
-                (entry.message, is_raw),
-                (evidence.crashes(), evidence.reason()),
-            );
+            let input = GraphInput {
+                message: entry.message,
+                is_raw,
+            };
+            let (crashes, reason) = (evidence.crashes(), evidence.reason());
             let (out, counting) = (&mut self.out, &mut self.counting);
             counting.seq = entry.seq;
             version
                 .graph
-                .quarantine(message, cause, sinks, out, counting);
+                .quarantine(input, crashes, reason, sinks, out, counting);
             self.take_failures(
                 entry.seq,
                 entry.replay.and_then(|replay| replay.origin),
@@ -49,9 +55,15 @@ impl GraphEvaluator {
         }
         let attempt = watch.attempt(CrashEvidence::none(key)).await;
         if version.has_lookups {
-            let (entry, route) = ((entry, Some(&attempt)), (version, enabled_sinks));
             return self
-                .evaluate_with_lookups(entry, following, route, output)
+                .evaluate_with_lookups(
+                    entry,
+                    Some(&attempt),
+                    following,
+                    version,
+                    enabled_sinks,
+                    output,
+                )
                 .await;
         }
         attempt.execute(|| self.evaluate_one(entry, version, enabled_sinks, output));

@@ -7,16 +7,18 @@
 
 use std::time::Instant;
 
-use hermod_sdk::{ConnectorError, ErrorPolicy, Lookup, LookupResult, Message, Text};
+use hermod_sdk::{ConnectorError, ErrorPolicy, Lookup, LookupResult, Message};
 use serde_json::Value;
 
 use super::{ChunkOutput, GraphEvaluator, TURN};
 use crate::{
     buffer::BufferEntry,
     dead_letter::crash_guard::{CrashEvidence, GuardedAttempt},
-    delivery::dispatcher::{GraphVersion, preparation::DependencyOutage},
-    graph::{CompiledGraph, GraphObserver, LookupResults, SinkSet},
-    observe::status::WorkflowStatusReporter,
+    delivery::dispatcher::{
+        GraphVersion,
+        preparation::{DependencyOutage, OutageReporter},
+    },
+    graph::{CompiledGraph, GraphInput, GraphObserver, LookupResults, SinkSet},
     primitives::{panics, stop::StopReason},
 };
 
@@ -28,9 +30,11 @@ impl GraphEvaluator {
     /// scanned for more keys.
     pub(super) async fn evaluate_with_lookups(
         &mut self,
-        (entry, attempt): (BufferEntry, Option<&GuardedAttempt>),
+        entry: BufferEntry,
+        attempt: Option<&GuardedAttempt>,
         following: &[BufferEntry],
-        (version, enabled_sinks): (&GraphVersion, SinkSet),
+        version: &GraphVersion,
+        enabled_sinks: SinkSet,
         output: &mut ChunkOutput<'_>,
     ) -> Result<(), StopReason> {
         self.out.lookups.clear_if_full();
@@ -39,7 +43,10 @@ impl GraphEvaluator {
             self.evaluate_one(entry.clone(), version, enabled_sinks, output)
         }) {
             self.look_ahead(following, version, enabled_sinks).await;
-            let reporting = (&self.status, &self.workflow);
+            let reporting = OutageReporter {
+                status: &self.status,
+                workflow: &self.workflow,
+            };
             fetch_missing(&version.graph, &mut self.out.lookups, reporting).await?;
         }
         Ok(())
@@ -67,10 +74,13 @@ impl GraphEvaluator {
                     Some((watch, key)) => Some(watch.attempt_now(CrashEvidence::none(key))),
                     None => None,
                 };
-                let message = (entry.message.clone(), is_raw);
+                let input = GraphInput {
+                    message: entry.message.clone(),
+                    is_raw,
+                };
                 let (graph, out) = (&version.graph, &mut self.out);
                 execute(attempt.as_ref(), || {
-                    graph.enter(message, enabled_sinks, out, &mut NoopObserver);
+                    graph.enter(input, enabled_sinks, out, &mut NoopObserver);
                 });
                 self.out.undo(filtered);
             }
@@ -93,7 +103,7 @@ fn execute<T>(attempt: Option<&GuardedAttempt>, work: impl FnOnce() -> T) -> T {
 async fn fetch_missing(
     graph: &CompiledGraph,
     facts: &mut LookupResults,
-    reporting: (&WorkflowStatusReporter, &Text),
+    reporting: OutageReporter<'_>,
 ) -> Result<(), StopReason> {
     for (node, request) in facts.take_missing() {
         let Some(lookup) = graph.lookup(node) else {
@@ -125,7 +135,7 @@ async fn find_with_retry(
     client: &dyn Lookup,
     keys: &[Vec<Value>],
     context: &str,
-    reporting: (&WorkflowStatusReporter, &Text),
+    reporting: OutageReporter<'_>,
 ) -> Result<Vec<LookupResult>, StopReason> {
     let mut outage = DependencyOutage::new(context, reporting);
     loop {
