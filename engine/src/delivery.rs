@@ -1,5 +1,8 @@
-//! Delivery to one sink: batching in log order, retries, bisection, dead letters and the sink
-//! cursor.
+//! Delivers buffered messages to sinks.
+//!
+//! The [`dispatcher`] evaluates the graph and feeds each sink, after [`probes`] has tested the
+//! connections. The other modules form the writer of one sink: batching in log order, retries,
+//! bisection, dead letters and the sink cursor.
 
 mod batch_size;
 mod batcher;
@@ -7,14 +10,15 @@ mod breaker;
 mod committed;
 mod controls;
 mod dead_letters;
+pub(crate) mod dispatcher;
 mod flow;
 mod input;
-mod lane_key;
 mod lane_progress;
 mod lanes;
 mod open;
 mod order;
 mod pending_batch;
+pub(crate) mod probes;
 mod quarantine;
 mod rate_limit;
 mod reauthenticating;
@@ -36,33 +40,29 @@ use prometheus::{Histogram, IntCounter};
 use tokio::time::Instant;
 
 use crate::{
-    backoff::Backoff,
-    buffer::WorkflowBuffer,
-    crash_guard::CrashWatch,
-    dead_letter::DeadLetterQueue,
-    dispatcher::SinkFeed,
-    document::{DeliveryPlan, SinkPlan},
-    metrics::EngineMetrics,
-    progress::DeliveryProgress,
-    replay::ReplayCoordinator,
-    source_position,
-    status::WorkflowStatusReporter,
-    stop::StopReason,
+    buffer::{WorkflowBuffer, progress::DeliveryProgress},
+    dead_letter::{DeadLetterQueue, coordinator::ReplayCoordinator, crash_guard::CrashWatch},
+    observe::{
+        metrics::EngineMetrics,
+        status::{SinkLane, WorkflowStatusReporter},
+    },
+    plan::{DeliveryPlan, SinkPlan},
+    primitives::{backoff::Backoff, stop::StopReason},
+    storage::source_position,
 };
 use batcher::{DeliveryAction, SinkBatcher};
-pub use breaker::BreakerState;
 use committed::CommittedFilter;
-pub(crate) use flow::FlowControl;
-pub use flow::SinkFlow;
-pub(crate) use lane_key::LaneKey;
+use dispatcher::SinkFeed;
 use lanes::WriterCursor;
-pub(crate) use lanes::{FeedConsumer, LanePlan, lanes_unsupported_reason};
 use pending_batch::PendingBatch;
 use rate_limit::SinkRateLimiter;
-pub use reauthenticating::OBJECT_SINK_KIND;
-pub(crate) use shutdown::SinkShutdown;
 use unconfirmed::UnconfirmedWrites;
 use writer::{BatchRetryState, BatchWriteEnd};
+
+pub(crate) use flow::FlowControl;
+pub(crate) use lanes::FeedConsumer;
+pub use reauthenticating::OBJECT_SINK_KIND;
+pub(crate) use shutdown::SinkShutdown;
 
 /// Everything a sink writer needs besides its feed.
 pub(crate) struct DeliverySetup {
@@ -217,8 +217,8 @@ impl SinkDelivery {
     /// Writes until the feed ends, then flushes and closes the sink.
     pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
         let terms = self.factory.terms();
-        let shape = (self.factory.spec().partial, terms);
-        let mut batcher = SinkBatcher::new(feed, &self.plan, shape);
+        let partial = self.factory.spec().partial;
+        let mut batcher = SinkBatcher::new(feed, &self.plan, partial, terms);
         let mut unconfirmed = UnconfirmedWrites::new(terms.confirms_later, self.backoff());
         loop {
             let Some(mut sink) = self.open().await? else {
@@ -338,7 +338,7 @@ impl SinkDelivery {
                 Ok(true)
             }
             Err(error) => {
-                self.back_off(&error, "flush", (started, &mut unconfirmed.backoff))
+                self.back_off(&error, "flush", started, &mut unconfirmed.backoff)
                     .await?;
                 Ok(false)
             }
@@ -420,18 +420,26 @@ impl SinkDelivery {
         Backoff::new(self.plan.retry.interval(), self.plan.retry.interval_max())
     }
 
+    fn sink_lane(&self) -> SinkLane {
+        SinkLane {
+            sink: self.index,
+            lane: self.lane,
+        }
+    }
+
     /// Reports a failure and backs off. A non-retryable failure stops the workflow.
     async fn back_off(
         &self,
         error: &ConnectorError,
         action: &'static str,
-        (started, backoff): (Instant, &mut Backoff),
+        started: Instant,
+        backoff: &mut Backoff,
     ) -> Result<(), StopReason> {
         self.count_failure();
         self.is_unreachable.store(true, Ordering::Relaxed);
         let report = error.report();
         self.status.set_lane_failure(
-            (self.index, self.lane),
+            self.sink_lane(),
             Some(report.clone()),
             Some(error.kind_name()),
         );

@@ -7,6 +7,7 @@ mod images;
 mod lookups;
 mod matcher;
 mod numeral;
+pub(crate) mod operator;
 mod passthrough;
 mod predicate;
 mod schema_gate;
@@ -21,24 +22,27 @@ use std::{collections::HashSet, sync::Arc};
 use hermod_formats::{Decoder, Encoder};
 use hermod_sdk::{ConfigProblem, ConfigProblems, Message, Text};
 
-use crate::{
-    document::{EdgeDocument, GraphDocument, SinkPlan, StepDocument, ValidationReport},
-    stateful::StatefulStep,
+use crate::plan::{
+    EdgeDocument, GraphDocument, SinkPlan, StepDocument, ValidationReport, extra_settings::SCHEMA,
 };
 use branch::ERROR;
-pub(crate) use evaluation::{EvaluationOutput, FailureCause, GraphObserver, StepFailure};
-pub(crate) use lookups::LookupResults;
+use operator::StatefulStep;
 use passthrough::PassthroughRoute;
 use schema_gate::SchemaGate;
-pub(crate) use schema_gate::{SCHEMA, STOP_REASON, SchemaDriftPolicy};
-pub(crate) use sink_set::SinkSet;
 use step::{CompiledStep, StepAction};
+use topology::{CompiledEdge, StepTopology};
+
+pub(crate) use evaluation::{
+    EvaluationOutput, FailureCause, GraphInput, GraphObserver, StepFailure,
+};
+pub(crate) use lookups::LookupResults;
+pub(crate) use schema_gate::{STOP_REASON, SchemaDriftPolicy};
+pub(crate) use sink_set::SinkSet;
 pub(crate) use step::{
     DECODE, ENCODE, GO_FUNCTIONS, LookupStep, UNFINISHED, lookup_query, stateful_kind,
 };
 pub use step::{StepTypeInfo, node_types};
 pub(crate) use timestamp::parse_timestamp;
-use topology::{CompiledEdge, StepTopology};
 
 /// A step's identity, for metrics and display.
 #[derive(Clone, Debug)]
@@ -268,7 +272,7 @@ fn compile(
     let mut nodes: Vec<CompiledStep> = nodes.into_iter().collect::<Option<_>>()?;
     assign_operator_indexes(document, &mut nodes, goal, report);
     let source = *sources.first()?;
-    topology::analyze(document, (&nodes, goal), &mut topology, &sources, report);
+    topology::analyze(document, &nodes, goal, &mut topology, &sources, report);
     let infos = document.nodes.iter().zip(&nodes);
     let infos = infos.map(|(document, node)| StepInfo {
         id: document.id.as_str().into(),

@@ -4,7 +4,11 @@ use hermod_sdk::Sink;
 use tokio::time::Instant;
 
 use super::{SinkDelivery, reauthenticating::ReauthenticatingSink};
-use crate::{buffer::WorkflowBuffer, keys, log::LogError, sink_watermark, stop::StopReason};
+use crate::{
+    buffer::{WorkflowBuffer, sink_watermark},
+    primitives::stop::StopReason,
+    storage::{keys, log::LogError},
+};
 
 impl SinkDelivery {
     /// Rewinds a transactional sink whose committed offset comes from a later state of the log, so
@@ -30,7 +34,7 @@ impl SinkDelivery {
             let mut backoff = self.backoff();
             let mut started = Instant::now();
             while let Err(error) = sink.rewind(end.checked_sub(1)).await {
-                self.back_off(&error, "rewind", (started, &mut backoff))
+                self.back_off(&error, "rewind", started, &mut backoff)
                     .await?;
                 started = Instant::now();
             }
@@ -69,7 +73,7 @@ impl SinkDelivery {
                         Ok(Some(sink))
                     }
                     Err(error) => self
-                        .back_off(&error, "open", (started, &mut backoff))
+                        .back_off(&error, "open", started, &mut backoff)
                         .await
                         .map(|()| None),
                 }
@@ -80,7 +84,7 @@ impl SinkDelivery {
                 () = self.halt.idle() => return Ok(None),
             };
             if opened.is_some() {
-                self.status.set_lane_error((self.index, self.lane), None);
+                self.status.set_lane_error(self.sink_lane(), None);
                 return Ok(opened);
             }
         }

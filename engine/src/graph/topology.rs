@@ -7,7 +7,7 @@ use super::{
     branch::ERROR,
     step::{CompiledStep, StepAction},
 };
-use crate::document::{EdgeDocument, GraphDocument, ValidationReport};
+use crate::plan::{EdgeDocument, GraphDocument, ValidationReport};
 
 /// Maximum number of steps in a graph (I9). A hundred are already hard to read.
 const STEPS_MAX: usize = 1_000;
@@ -197,7 +197,8 @@ fn branch(
 /// Computes what lies downstream of each step, and rejects cycles and excessive fan-out.
 pub(super) fn analyze(
     document: &GraphDocument,
-    (nodes, goal): (&[CompiledStep], GraphTarget<'_>),
+    nodes: &[CompiledStep],
+    goal: GraphTarget<'_>,
     topology: &mut [StepTopology],
     sources: &[usize],
     report: &mut ValidationReport,

@@ -8,7 +8,7 @@ use super::{
     connector_set::ImportedConnectors, graph_builder::ImportedGraph, input::LegacyWorkflow,
     metadata, remarks::ImportRemarks, step::RATE_LIMIT, topology, validation,
 };
-use crate::document::ConnectorCatalog;
+use crate::plan::ConnectorCatalog;
 
 /// An imported document and the origin of its parts.
 pub(super) struct ImportedDocument {
@@ -43,7 +43,7 @@ pub(super) fn workflow(
             .filter(|nth| !is_bypassed(&graph, *nth))
             .collect();
     }
-    let document = build_document(&metadata, (&graph, &included), &connectors, &limits, at);
+    let document = build_document(&metadata, &graph, &included, &connectors, &limits, at);
     validation::validate_document(&document, catalog, remarks);
     document.bundle
 }
@@ -118,7 +118,8 @@ fn referenced_sinks<'a>(
 /// Builds a document from a subset of the steps and the sources and sinks that they reference.
 fn build_document(
     metadata: &Map<String, Value>,
-    (graph, included): (&ImportedGraph, &BTreeSet<usize>),
+    graph: &ImportedGraph,
+    included: &BTreeSet<usize>,
     connectors: &ImportedConnectors,
     limits: &BTreeMap<String, u64>,
     at: &str,

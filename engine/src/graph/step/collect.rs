@@ -10,9 +10,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{expiry, group::GroupByFields, typed::TypedOperator};
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{
         OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
         encode_message,
     },
@@ -302,7 +303,7 @@ impl StatefulOperator for CollectOperator {
         totals.bytes += bytes;
         let write_value =
             |entry: StateEncoder| entry.time(totals.count as i64).time(totals.bytes as i64);
-        expiry::put(&group, (at_ms, until), write_value, ctx);
+        expiry::put(&group, at_ms, until, write_value, ctx);
         if totals.count >= size {
             self.emit_group(&group, "", ctx);
         }

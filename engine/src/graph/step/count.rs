@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{expiry, group::GroupByFields, typed::TypedOperator};
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
 };
 
 /// Configuration for the `count` step.
@@ -133,7 +134,7 @@ impl StatefulOperator for CountOperator {
         };
         let (units, scale) = sum.parts();
         let sum = |entry: StateEncoder| entry.amount(units).byte(scale);
-        expiry::put(&group.0, (now, until), sum, ctx);
+        expiry::put(&group.0, now, until, sum, ctx);
         ctx.emit("", message);
         Ok(())
     }

@@ -10,9 +10,10 @@ use super::{
     group::{GroupByFields, digest},
     typed::TypedOperator,
 };
-use crate::{
-    graph::{branch::OutputBranches, images},
-    stateful::{OperatorContext, StatefulOperator},
+use crate::graph::{
+    branch::OutputBranches,
+    images,
+    operator::{OperatorContext, StatefulOperator},
 };
 
 /// The optional branch for duplicates.
@@ -102,8 +103,7 @@ impl StatefulOperator for DeduplicateOperator {
             }
             return Ok(());
         }
-        let times = (at_ms, at_ms + self.within);
-        expiry::put(&value, times, |entry| entry, ctx);
+        expiry::put(&value, at_ms, at_ms + self.within, |entry| entry, ctx);
         ctx.emit("", message);
         Ok(())
     }

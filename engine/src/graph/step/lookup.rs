@@ -13,7 +13,6 @@ use serde_json::Value;
 
 use super::{ConfiguredStep, StepAction, StepType, typed};
 use crate::{
-    document::{SinkPlan, StepDocument},
     graph::{
         branch::OutputBranches,
         images,
@@ -21,6 +20,7 @@ use crate::{
             KeyLookupOutcome, LookupCacheLimits, LookupResultCache, LookupResults, MissingLookupKey,
         },
     },
+    plan::{SinkPlan, StepDocument},
 };
 use config::{LookupMissPolicy, LookupStepConfig};
 use projection::LookupProjection;
@@ -162,7 +162,8 @@ impl LookupStep {
         node: usize,
         mut message: Message,
         has_miss_edge: bool,
-        (outputs, results): (&mut TransformOutputs, &mut LookupResults),
+        outputs: &mut TransformOutputs,
+        results: &mut LookupResults,
     ) -> Result<StepProgress, TransformError> {
         let has_payload = message.operation != Operation::Delete || !message.payload.is_empty();
         let before = message.before.clone();

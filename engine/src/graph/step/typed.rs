@@ -6,9 +6,8 @@ use serde_json::{Map, Value};
 
 use super::{COMMON_KEYS, ConfiguredStep, StatefulAction, StepAction, StepDescription};
 use crate::{
-    document::{DocumentSection, ValidationReport, find_unknown_keys, is_empty},
-    graph::branch::OutputBranches,
-    stateful::StatefulOperator,
+    graph::{branch::OutputBranches, operator::StatefulOperator},
+    plan::{DocumentSection, ValidationReport, find_unknown_keys, is_empty},
 };
 
 /// A step type whose configuration is a struct.
@@ -119,11 +118,12 @@ pub(super) fn parse_config<C: ConnectorConfig>(
     non_empty.retain(|key, value| {
         !is_empty(value) || COMMON_KEYS.unsupported.iter().all(|(name, _)| name != key)
     });
-    let location = (section.pointer(), &common[..]);
+
     find_unknown_keys(
         &non_empty.into(),
         &schema,
-        location,
+        section.pointer(),
+        &common,
         &mut report.unknown_keys,
     );
     match validate::<C>(&schema, &Value::Object(raw.clone())) {
