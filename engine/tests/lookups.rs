@@ -148,7 +148,9 @@ async fn lookup_outage_is_waited_out_without_dead_letters() {
         reason.contains(text)
     };
     wait_until("it says why", || {
-        reason_contains("step `once` cannot get a response from source `doubles` yet: the database is away")
+        reason_contains(
+            "step `once` cannot get a response from source `doubles` yet: the database is away",
+        )
     })
     .await;
     doubles.0.is_misconfigured.store(true, SeqCst);

@@ -72,10 +72,7 @@ fn any_format_can_be_compressed() {
     for (compression, bomb) in [("zstd", zeros), ("snappy", huge_length)] {
         let settings = json!({"format": "json", "compression": compression});
         let reason = decode_body(&settings, bomb).unwrap_err();
-        assert!(
-            reason.contains("exceeds 32 MiB"),
-            "{compression}: {reason}"
-        );
+        assert!(reason.contains("exceeds 32 MiB"), "{compression}: {reason}");
     }
     let invalid = json!({"format": "json", "compression": "rar", "list": 3});
     let problems = hermod_formats::decoder(invalid.as_object().unwrap())

@@ -277,11 +277,7 @@ fn diagnostics_point_to_line_and_character() {
             ProgramPurpose::Condition,
             "line 1, column 1: unknown field `%tabel`",
         ),
-        (
-            "%id = \"x\"",
-            ProgramPurpose::Change,
-            "line 1, column 1: ",
-        ),
+        ("%id = \"x\"", ProgramPurpose::Change, "line 1, column 1: "),
         (
             "get_env_var!(\"HOME\")",
             ProgramPurpose::Value,

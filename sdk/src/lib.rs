@@ -74,8 +74,6 @@ pub use capabilities::{
 pub use cause::cause_of_request;
 #[doc(hidden)]
 pub use compat::*;
-#[doc(hidden)]
-pub use validator::build_json_validator;
 pub use config::{ConfigProblem, ConfigProblems, ConnectorConfig, coerce, schema_of, validate};
 pub use date::civil_from_days;
 pub use decimal::{Decimal, exact_double, exact_float};
@@ -120,3 +118,5 @@ pub use suggest::nearest;
 pub use text_file::{decode_text, read_text};
 pub use trace_context::TraceContext;
 pub use transform::{Transform, TransformError, TransformOutputs};
+#[doc(hidden)]
+pub use validator::build_json_validator;

@@ -15,7 +15,10 @@ use std::{
 pub(crate) fn bin_dir(name: &str) -> PathBuf {
     let marker = name.replace(['-', '.'], "_");
     // The test harness names each thread after its test.
-    if let Some(test) = std::thread::current().name().filter(|name| name.contains("::")) {
+    if let Some(test) = std::thread::current()
+        .name()
+        .filter(|name| name.contains("::"))
+    {
         let is_chosen_by_user = std::env::var_os("HERMOD_TEST_POSTGRES").is_some();
         assert!(
             is_chosen_by_user || test.contains(&marker),

@@ -158,10 +158,9 @@ fn plan_read(
     if state.phase == LogPhase::Closed {
         return Err(LogReadError::Closed);
     }
-    let unknown = LogReadError::UnknownStream { stream: id };
-    let Some(stream) = state.streams.get(&id).filter(|s| s.exists || durable_only) else {
-        return Err(unknown);
-    };
+    let unknown = || LogReadError::UnknownStream { stream: id };
+    let stream = state.streams.get(&id).filter(|s| s.exists || durable_only);
+    let stream = stream.ok_or_else(unknown)?;
     let contents = if durable_only {
         stream.durable.contents
     } else {
@@ -213,14 +212,14 @@ fn plan_read(
             state.index.runs(id)
         };
         let index = runs_in_segment.partition_point(|run| run.until <= from);
-        let remaining = &runs_in_segment[index..];
+        let remaining = runs_in_segment[index..].iter().take(RUNS_MAX);
         return Ok(RecordReadPlan::Active {
             active: active.clone(),
-            runs: remaining.iter().take(RUNS_MAX).copied().collect(),
+            runs: remaining.copied().collect(),
             bound,
         });
     }
-    let locator = RecordLocator::new(state, id, number).ok_or(unknown)?;
+    let locator = RecordLocator::new(state, id, number).ok_or_else(unknown)?;
     Ok(RecordReadPlan::Sealed { locator, bound })
 }
 

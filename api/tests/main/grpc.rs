@@ -139,7 +139,10 @@ async fn i1_exceeded_deadline_is_not_reported_as_success() {
         .await
         .unwrap_err();
     assert_eq!(status.code(), Code::DeadlineExceeded);
-    assert!(status.message().contains("may have been stored"), "{status}");
+    assert!(
+        status.message().contains("may have been stored"),
+        "{status}"
+    );
     // The submit was canceled along with the call.
     intake.gate.add_permits(1);
     publish(&channel, request_to("orders")).await.unwrap();

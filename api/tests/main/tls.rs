@@ -186,7 +186,10 @@ async fn load_errors_name_the_unusable_file() {
     let text = load_error(TlsFiles::new(&key, &key));
     assert!(text.contains("key.pem` contains no certificate"), "{text}");
     let text = load_error(TlsFiles::new(&cert, &cert));
-    assert!(text.contains("cert.pem` contains no unencrypted private key"), "{text}");
+    assert!(
+        text.contains("cert.pem` contains no unencrypted private key"),
+        "{text}"
+    );
 
     let other = TestCertificateFiles::new(&authority.issue("localhost"));
     let text = load_error(TlsFiles::new(&cert, other.path("key.pem")));
@@ -195,5 +198,8 @@ async fn load_errors_name_the_unusable_file() {
     fs::write(files.path("clients.pem"), "nothing").unwrap();
     with_client_ca.client_authority = Some(files.path("clients.pem"));
     let text = load_error(with_client_ca);
-    assert!(text.contains("clients.pem` contains no certificate"), "{text}");
+    assert!(
+        text.contains("clients.pem` contains no certificate"),
+        "{text}"
+    );
 }

@@ -126,7 +126,7 @@ impl StartupProbes {
         match target {
             StartupProbeTarget::Source(_) => self.status.set_source_failure(failure.clone(), kind),
             StartupProbeTarget::Sink(index, _) => {
-self.status.set_sink_failure(index, failure.clone(), kind);
+                self.status.set_sink_failure(index, failure.clone(), kind);
             }
         }
         let mut reason = None;

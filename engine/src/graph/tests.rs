@@ -627,7 +627,10 @@ fn i9_maximum_size_graph_compiles_and_evaluates() {
     );
     nodes.push(node("more", "mapping", set));
     let problems = compile(&nodes, &edges, &["o"]).err().unwrap().to_string();
-    assert_eq!(problems, "/nodes: the workflow has 1001 steps, but the maximum is 1000");
+    assert_eq!(
+        problems,
+        "/nodes: the workflow has 1001 steps, but the maximum is 1000"
+    );
 }
 
 /// Builds a chain of diamonds. Each fork is either a condition or a fan-out to both sides.
@@ -660,7 +663,9 @@ fn i9_fan_out_is_bounded_and_exclusive_branches_do_not_count() {
     assert_eq!(out.by_sink[0].len(), 1024);
     for (count, copies) in [(11, 2048), (70, u64::MAX)] {
         let problems = diamond_chain(count, false).err().unwrap().to_string();
-        let expected = format!("/edges: the paths in this graph could deliver {copies} copies of one message to the sinks");
+        let expected = format!(
+            "/edges: the paths in this graph could deliver {copies} copies of one message to the sinks"
+        );
         assert!(problems.starts_with(&expected), "{problems}");
     }
     let out = evaluate(

@@ -282,7 +282,12 @@ impl WorkflowStatusReporter {
     }
 
     /// Sets or clears a sink's error, together with the name of its kind.
-    pub(crate) fn set_sink_failure(&self, sink: usize, reason: Option<String>, kind: Option<&'static str>) {
+    pub(crate) fn set_sink_failure(
+        &self,
+        sink: usize,
+        reason: Option<String>,
+        kind: Option<&'static str>,
+    ) {
         self.set_lane_failure(SinkLane { sink, lane: 0 }, reason, kind);
     }
 
@@ -413,9 +418,16 @@ mod tests {
     #[test]
     fn error_kind_follows_the_reported_error() {
         let status = WorkflowStatusReporter::new(2);
-        status.set_lane_failure((1, 2), Some("no table".to_owned()), Some("misconfigured"));
+        status.set_lane_failure(
+            SinkLane { sink: 1, lane: 2 },
+            Some("no table".to_owned()),
+            Some("misconfigured"),
+        );
         assert_eq!(status.sink_error_kinds(), [None, Some("misconfigured")]);
-        status.set_lane_error((1, 2), Some("retry later".to_owned()));
+        status.set_lane_error(
+            SinkLane { sink: 1, lane: 2 },
+            Some("retry later".to_owned()),
+        );
         assert_eq!(status.sink_error_kinds(), [None, None]);
         status.set_source_failure(Some("wrong password".to_owned()), Some("auth"));
         assert_eq!(status.source_error_kind(), Some("auth"));

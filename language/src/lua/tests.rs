@@ -115,7 +115,9 @@ fn errors_include_line_number() {
         run_error("local a = 1\nmsg.x = msg.a.b", "{}").starts_with("line 2: attempt to index nil")
     );
     assert_eq!(run_error("error('too old')", "{}"), "line 1: too old");
-    assert!(run_error("msg.f = print or drop", "{}").contains("function cannot be converted to JSON"));
+    assert!(
+        run_error("msg.f = print or drop", "{}").contains("function cannot be converted to JSON")
+    );
     assert!(run_error("msg.t = msg", "{}").contains("nested more than"));
     assert!(run_error("msg.x = '\\255'", "{}").contains("not valid UTF-8"));
     assert!(run_error("msg.a = 2", r#"{"a":1,"b":2,"b":3}"#).contains("duplicated"));

@@ -39,9 +39,15 @@ fn violation_reports_path_and_expectation_without_value() {
     for (document, expected) in [
         (json!([]), "the message must be `object`, but is an array"),
         (json!({}), "the message is missing the required field `id`"),
-        (json!({"id": "secret"}), "`/id` must be `integer`, but is a string"),
+        (
+            json!({"id": "secret"}),
+            "`/id` must be `integer`, but is a string",
+        ),
         (json!({"id": 0}), "`/id` is less than 1"),
-        (json!({"id": 1, "mail": "secret"}), "`/mail` is not a valid `email`"),
+        (
+            json!({"id": 1, "mail": "secret"}),
+            "`/mail` is not a valid `email`",
+        ),
         (
             json!({"id": 1, "kind": "secret"}),
             "`/kind` is not one of [\"a\",\"b\"]",
@@ -90,7 +96,10 @@ fn references_resolve_from_definition_and_are_never_fetched() {
         "file:///etc/passwd",
     ] {
         let error = Schema::compile(&definition(&json!({"$ref": name}))).unwrap_err();
-        assert!(error.message.contains("remote schemas are not fetched"), "{error}");
+        assert!(
+            error.message.contains("remote schemas are not fetched"),
+            "{error}"
+        );
     }
 }
 

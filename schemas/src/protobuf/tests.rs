@@ -54,7 +54,10 @@ fn accepts_protobuf_json_mapping() {
 fn violation_reports_path_and_expectation_without_value() {
     let order = schema(ORDER);
     for (document, expected) in [
-        (json!("secret"), "the message must be an object, but is a string"),
+        (
+            json!("secret"),
+            "the message must be an object, but is a string",
+        ),
         (
             json!({"id": 1}),
             "the message has the field `id`, which is not in the schema",
@@ -71,7 +74,10 @@ fn violation_reports_path_and_expectation_without_value() {
             parse_json(r#"{"total": 0.12345678901234567890}"#),
             "`/total` cannot be represented as a `double` without losing precision",
         ),
-        (json!({"tags": "a"}), "`/tags` must be an array, but is a string"),
+        (
+            json!({"tags": "a"}),
+            "`/tags` must be an array, but is a string",
+        ),
         (
             json!({"tags": ["a", 1]}),
             "`/tags/1` must be a string, but is a number",

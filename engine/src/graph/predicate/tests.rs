@@ -255,10 +255,7 @@ fn delete_is_matched_against_before_image() {
     let predicate = parse_predicate(&json!({"field": "tenant", "operator": "exists"})).unwrap();
     deleted.before = Some(bytes::Bytes::from_static(b"{"));
     let error = predicate.matches(&mut deleted).unwrap_err();
-    assert_eq!(
-        error.reason,
-        "before image is not JSON (line 1, column 1)"
-    );
+    assert_eq!(error.reason, "before image is not JSON (line 1, column 1)");
 }
 
 #[test]

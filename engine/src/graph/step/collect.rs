@@ -383,7 +383,11 @@ mod tests {
         let out = node.end_input_message();
         assert_eq!(text(&out[0]), r#"{"a":3,"o":{"x":1,"y":2.50}}"#);
         let error = node.process_part(message("m", "[1]")).unwrap_err();
-        assert!(error.reason.contains("cannot be merged"), "{}", error.reason);
+        assert!(
+            error.reason.contains("cannot be merged"),
+            "{}",
+            error.reason
+        );
     }
 
     #[test]

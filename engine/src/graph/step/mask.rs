@@ -324,7 +324,10 @@ mod tests {
 
     #[test]
     fn hash_key_must_be_a_secret_reference() {
-        for (key, message) in [(None, "requires a key"), (Some("abc"), "must not be a literal")] {
+        for (key, message) in [
+            (None, "requires a key"),
+            (Some("abc"), "must not be a literal"),
+        ] {
             let config = MaskConfig {
                 fields: vec!["a".to_owned()],
                 way: MaskStrategy::Hash,

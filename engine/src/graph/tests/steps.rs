@@ -175,7 +175,12 @@ fn foreach_on_delete_emits_delete_per_element_or_fails_with_reason() {
     assert_eq!(images.collect::<Vec<_>>(), [expected("a"), expected("b")]);
     delete.before = Some(r#"{"id":1}"#.into());
     let traced = evaluate(&graph, delete, 1);
-    assert!(traced.by_sink[0].is_empty() && traced.failures[0].reason.contains("does not provide the previous value"));
+    assert!(
+        traced.by_sink[0].is_empty()
+            && traced.failures[0]
+                .reason
+                .contains("does not provide the previous value")
+    );
 }
 
 #[test]

@@ -125,7 +125,10 @@ fn reports_each_graph_error_with_its_pointer() {
     let many: Vec<String> = (0..65).map(|index| format!("s{index}")).collect();
     let many: Vec<&str> = many.iter().map(String::as_str).collect();
     let problems = compile(&[source()], &[], &many).err().unwrap().to_string();
-    assert_eq!(problems, "/nodes: the workflow has 65 sinks, but the maximum is 64");
+    assert_eq!(
+        problems,
+        "/nodes: the workflow has 65 sinks, but the maximum is 64"
+    );
 }
 
 #[test]

@@ -262,7 +262,9 @@ fn unreachable_branch_is_omitted_and_reported() {
     let remarks = remark_messages(&run_import(&export), ImportRemarkKind::LeftOut);
     assert_eq!(remarks.len(), 1, "{remarks:?}");
     assert!(
-        remarks[0].starts_with("/workflow/edges/2: the edge is omitted because no message takes the label `else`"),
+        remarks[0].starts_with(
+            "/workflow/edges/2: the edge is omitted because no message takes the label `else`"
+        ),
         "{remarks:?}"
     );
 }

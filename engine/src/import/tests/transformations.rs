@@ -59,7 +59,8 @@ fn set_expands_templates_and_keeps_call_like_text_literal() {
             .contains("environment")
     );
     assert!(
-        assert_unfinished(&step("set", &json!({"column.a#b": "1"}))).contains("may match more than one field")
+        assert_unfinished(&step("set", &json!({"column.a#b": "1"})))
+            .contains("may match more than one field")
     );
 }
 
@@ -73,7 +74,9 @@ fn advanced_keeps_only_named_fields() {
         &json!({"id": 9_007_199_254_740_993_i64, "secret": 1}),
         &json!({"customer": {"id": 9_007_199_254_740_993_i64}}),
     );
-    assert!(assert_unfinished(&step("advanced", &json!({}))).contains("every message would be empty"));
+    assert!(
+        assert_unfinished(&step("advanced", &json!({}))).contains("every message would be empty")
+    );
 }
 
 #[test]
@@ -360,7 +363,5 @@ fn unsupported_transformations_need_manual_migration() {
         assert!(remark.contains("has no equivalent"), "{remark}");
         assert!(!remark.contains("hunter2"));
     }
-    assert!(
-        assert_unfinished(&step("frobnicate", &json!({}))).contains("unknown transformation")
-    );
+    assert!(assert_unfinished(&step("frobnicate", &json!({}))).contains("unknown transformation"));
 }

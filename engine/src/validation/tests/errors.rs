@@ -335,7 +335,8 @@ fn distinguishes_unbuilt_kind_from_unknown_kind() {
 
     bundle["sources"][0]["type"] = json!("absend");
     let errors = check(&bundle, &catalog).err().unwrap().to_string();
-    let expected = "unknown source type `absend` (did you mean `absent`?); available types are `fake`";
+    let expected =
+        "unknown source type `absend` (did you mean `absent`?); available types are `fake`";
     assert!(
         errors.starts_with(&format!("/sources/0/type: {expected}\n")),
         "{errors}"

@@ -57,7 +57,11 @@ fn rejects_lanes_that_would_break_guarantee() {
     bundle["sinks"][0]["encode"] = json!({"format": "csv", "columns": ["a"]});
     assert_rejected(&bundle, "/workflow/shard_key", "another format");
     let mut bundle = sharded("shard_key", "@nothing");
-    assert_rejected(&bundle, "/workflow/shard_key", "`@nothing` is not a valid key");
+    assert_rejected(
+        &bundle,
+        "/workflow/shard_key",
+        "`@nothing` is not a valid key",
+    );
     bundle["workflow"]
         .as_object_mut()
         .unwrap()

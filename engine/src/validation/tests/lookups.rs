@@ -51,7 +51,11 @@ fn lookup_source_is_in_plan_and_receives_no_messages() {
 #[test]
 fn rejects_invalid_lookup_with_pointer() {
     for (config, pointer, message) in [
-        (json!({"source": "no"}), "source", "source `no` does not exist"),
+        (
+            json!({"source": "no"}),
+            "source",
+            "source `no` does not exist",
+        ),
         (
             json!({"source": "pushed"}),
             "source",
