@@ -49,10 +49,10 @@ use crate::{
         key::{self, KeyScope},
         variable,
     },
+    console::{logging, output},
     data_dir,
     error::{CommandError, ProcessExit},
-    logging, output,
-    reload::{HangupHandler, ReloadReceiver},
+    process::reload::{HangupHandler, ReloadReceiver},
 };
 
 const ABOUT: &str = "Moves data from sources to sinks without losing acknowledged messages.";
@@ -323,7 +323,7 @@ fn configure_node(
     let configured = settings(matches, file).and_then(|settings| {
         let configured = init(&settings)?;
         log_ignored_variables(&settings);
-        crate::protection::install(&configured.0, file);
+        crate::process::protection::install(&configured.0, file);
         Ok((configured, settings))
     });
     let ((config, logs), settings) = configured

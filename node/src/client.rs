@@ -22,6 +22,11 @@ use reqwest::{
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
+use crate::{
+    config::variable::{SERVER_VARIABLE, TOKEN_VARIABLE},
+    error::CommandError,
+};
+
 pub(crate) use account::SavedLogin;
 pub(crate) use address::ServerAddress;
 pub(crate) use diff::{DocumentChange, diff_documents};
@@ -30,8 +35,6 @@ pub(crate) use problem::RequestBodyOrigin;
 pub(crate) use secret::{ClientSecret, PasswordPrompt, read_password};
 pub(crate) use session::PasswordSession;
 pub(crate) use tls::client_config;
-
-use crate::error::CommandError;
 
 /// Connection timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -48,17 +51,6 @@ const PAGE_SIZE: usize = 200;
 
 /// Header that carries a session's CSRF token.
 const CSRF_HEADER: &str = "x-csrf-token";
-
-/// Environment variable that holds the server URL.
-pub(crate) const SERVER_VARIABLE: &str = "HERMOD_SERVER";
-
-/// Environment variable that holds an API token.
-pub(crate) const TOKEN_VARIABLE: &str = "HERMOD_TOKEN";
-
-/// Environment variable with the path of a PEM client certificate for mutual TLS. The next one
-/// names its key.
-pub(crate) const CERTIFICATE_VARIABLE: &str = "HERMOD_CLIENT_CERT";
-pub(crate) const KEY_VARIABLE: &str = "HERMOD_CLIENT_KEY";
 
 /// The credentials sent with each request.
 enum ClientCredentials {

@@ -1,11 +1,12 @@
 //! Opens and closes a node's write-ahead log according to its configuration.
 
+pub(crate) mod damage;
+
 use hermod_api::ErrorCode;
 use hermod_wal::{BatchCompression, Log, LogOpenError, LogOptions, SyncPolicy};
 
 use crate::{
     config::{self, NodeConfig},
-    damage,
     data_dir::DataDir,
     error::CommandError,
 };

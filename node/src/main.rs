@@ -1,27 +1,21 @@
 //! The `hermod` binary.
+//!
+//! [`cli`] parses the command line. It either calls a server through [`client`], works on a data
+//! directory, or starts a node: [`platform`] with a metadata store, [`single_workflow`] without.
 
-mod audit_log;
+mod admin;
 mod bundle;
 mod cli;
 mod client;
 mod config;
-mod control;
-mod damage;
+mod console;
 mod data_dir;
 mod data_log;
-mod dead_letters;
-mod discovery;
 mod error;
-mod logging;
 mod node;
-mod output;
 mod platform;
-mod protection;
-mod reload;
-mod shell;
-mod signals;
+mod process;
 mod single_workflow;
-mod telemetry;
 
 /// Messages are allocated on one thread and freed on another, which mimalloc handles well.
 #[global_allocator]

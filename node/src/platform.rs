@@ -1,51 +1,18 @@
 //! A node with a metadata store: wires up the store, leases, worker and API, and shuts them down in
 //! order.
+//!
+//! Each module depends only on those before it: [`base`], [`metadata`], [`documents`], [`context`],
+//! [`cluster`], [`scheduler`], [`services`], [`server`], [`startup`].
 
-mod access_policy;
-mod api_view;
-mod assignment;
-mod backlogs;
-mod catalog;
-mod cluster_context;
-mod cluster_status;
-mod compatibility;
+mod base;
+mod cluster;
 mod context;
-mod control_handler;
-mod directory;
-mod duration;
-mod error;
-mod grpc_sources;
-mod handler;
-mod heartbeat;
-mod history;
-mod holds;
-mod http_server;
-mod identity;
-mod jobs;
-mod leases;
-mod level_reports;
-mod members;
+mod documents;
 mod metadata;
-mod paths;
-mod peers;
-mod probe;
-mod provision;
-mod push;
-mod relay;
-mod remote_metrics;
-mod retained;
-mod rpc;
-mod singletons;
-mod sink_controls;
-mod source_resources;
+mod scheduler;
+mod server;
+mod services;
 mod startup;
-mod status;
-mod subscriptions;
-mod taps;
-mod trace;
-mod unassigned;
-mod worker;
-mod worker_gateway;
 
 use std::{
     sync::{Arc, OnceLock},
@@ -59,36 +26,55 @@ use serde_json::{Map, Value};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    audit_log,
+    admin::{audit_log, control::ControlListener, dead_letters::LocalDeadLetters},
     config::NodeConfig,
-    control::ControlListener,
+    console::logging,
     data_dir::{DataDir, reserve},
     data_log,
-    dead_letters::LocalDeadLetters,
     error::{CommandError, ProcessExit},
-    logging,
     node::{
         self, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline, WorkerMetrics,
         banner, log_metrics,
     },
-    reload::{self, ReloadReceiver},
-    signals::SignalListener,
-    telemetry,
+    process::{
+        reload::{self, ReloadReceiver},
+        signals::SignalListener,
+        telemetry,
+    },
 };
-use assignment::{ShardingStrategy, WorkerShard};
-use cluster_context::PlatformClusterContext;
-use context::{NodeMode, PlatformContext};
-use control_handler::PlatformControlHandler;
-use directory::WorkflowDirectory;
-use handler::NodeRequestHandler;
-pub(crate) use http_server::FrontendResources;
-use metadata::NodeMetadata;
+use base::{
+    assignment::{ShardingStrategy, WorkerShard},
+    identity,
+};
+use cluster::{
+    level_reports,
+    push::{self, PushForwarder},
+    remote_metrics,
+    subscriptions::{self, StreamProxy},
+    worker_gateway,
+};
+use context::{NodeMode, PlatformContext, history_store::NodeHistoryService};
+use documents::compatibility;
+use metadata::{NodeMetadata, leases};
+use scheduler::{
+    source_resources,
+    worker::{self, WorkerIdClaim, WorkflowWorker},
+};
+use server::{
+    cluster_context::PlatformClusterContext, control_handler::PlatformControlHandler, http_server,
+};
+use services::{
+    access_policy,
+    handler::NodeRequestHandler,
+    history, jobs,
+    provision::{self, directory::WorkflowDirectory},
+    singletons, sink_controls,
+};
+
 pub(crate) use metadata::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
-use push::PushForwarder;
-use subscriptions::StreamProxy;
-use worker::{WorkerIdClaim, WorkflowWorker};
+pub(crate) use server::http_server::FrontendResources;
 
 /// How long the metadata store may take to transfer leadership and close.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -167,7 +153,7 @@ async fn run(
     let core = Arc::new(PlatformContext {
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
-        history: history::NodeHistoryService::new(directory.path()),
+        history: NodeHistoryService::new(directory.path()),
         leases: Arc::new(leases.map_err(registration_error)?),
         key: OnceLock::new(),
         ttl: config.lease_ttl,
@@ -308,7 +294,7 @@ impl PlatformNode {
                 tracing::info!(signal = signal.name(), "stopping");
                 Ok(())
             }
-            never = directory::follow_reloads(&self.core, self.reloads.clone()) => match never {},
+            never = provision::reload::follow_reloads(&self.core, self.reloads.clone()) => match never {},
             reason = metadata.failed() => {
                 Err(CommandError::new(ErrorCode::Store, format!("the metadata store has stopped: {reason}")))
             }
@@ -354,10 +340,8 @@ impl PlatformNode {
     /// Spawns the task that records this node's metrics history and events.
     fn spawn_history(&self, worker: Option<worker::WorkerHandle>) {
         let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
-        self.tasks.spawn("history", async move {
-            let history = &core.history;
-            history.run(core.clone(), worker, stop).await;
-        });
+        self.tasks
+            .spawn("history", history::run(core, worker, stop));
     }
 
     /// Starts the worker. A node without one logs a warning if the cluster has no workers at all.

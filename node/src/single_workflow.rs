@@ -9,22 +9,26 @@ use hermod_wal::Log;
 use serde_json::Value;
 
 use crate::{
-    audit_log::LocalAuditLog,
+    admin::{
+        audit_log::LocalAuditLog,
+        control::{ControlHandler, ControlListener, ControlRequest},
+        dead_letters::{self, LocalDeadLetters},
+    },
     bundle::ValidatedBundle,
     config::NodeConfig,
-    control::{ControlHandler, ControlListener, ControlRequest},
+    console::logging,
     data_dir::{DataDir, reserve},
     data_log,
-    dead_letters::{self, LocalDeadLetters},
     error::{CommandError, ProcessExit},
-    logging,
     node::{
         self, GrpcIngress, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline,
         WorkerMetrics, banner, log_metrics,
     },
-    reload::{self, ReloadReceiver},
-    signals::{ShutdownSignal, SignalListener},
-    telemetry,
+    process::{
+        reload::{self, ReloadReceiver},
+        signals::{ShutdownSignal, SignalListener},
+        telemetry,
+    },
 };
 
 /// Index of the only worker, as in `--worker-id`.

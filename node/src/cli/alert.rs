@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::ClientArgs;
 use crate::{
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "\

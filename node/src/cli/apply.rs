@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use super::ClientArgs;
 use crate::{
+    console::output,
     error::{CommandError, ProcessExit},
-    output,
 };
 use object::{ApplyEffect, ApplyOutcome};
 use plan::ApplyPlan;

@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::ClientArgs;
 use crate::{
+    console::output::{self, cell, truncate},
     error::{CommandError, ProcessExit},
-    output::{self, cell, truncate},
 };
 
 const AFTER_HELP: &str = "Entries are listed newest first. `--since` accepts a duration (`90s`, `2h`, `1d`), a date, or \

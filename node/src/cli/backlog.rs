@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::OutputArgs;
 use crate::{
+    admin::control::{self, ControlRequest},
     config::NodeConfig,
-    control::{self, ControlRequest},
+    console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "When another node takes over a workflow, this node's `durable` buffer is orphaned. It is \

@@ -15,11 +15,12 @@ use hermod_storage::StoreArchive;
 use serde_json::Value;
 
 use crate::{
+    admin::control::{self, ControlRequest},
     config::{NodeConfig, database},
-    control::{self, ControlRequest},
+    console::{output, shell},
     data_dir::{self, DataDir, log_dir},
     error::{CommandError, ProcessExit},
-    output, platform, shell,
+    platform,
 };
 use sqlite_target::SqliteTarget;
 

@@ -9,12 +9,15 @@ use serde_json::Value;
 
 use super::OutputArgs;
 use crate::{
+    admin::control::{self, ControlRequest},
     config::NodeConfig,
-    control::{self, ControlRequest},
+    console::{
+        output::{self, CliOutputFormat},
+        shell,
+    },
     data_dir::{DataDir, store_dir},
     error::{CommandError, ProcessExit},
-    output::{self, CliOutputFormat},
-    platform, shell,
+    platform,
 };
 
 const AFTER_HELP: &str = "Examples:\n  \

@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 use super::OutputArgs;
 use crate::{
     config::{NodeConfig, RawSettings, variable},
+    console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "Precedence, highest first: flags, environment variables, the configuration file, defaults.\n\n\

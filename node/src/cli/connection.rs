@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{ClientArgs, document, workflow};
 use crate::{
     client::{ApiClient, RequestBodyOrigin},
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 pub(super) const SOURCE_HELP: &str = "FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input). \

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::{OutputArgs, discover};
 use crate::{
+    console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "\

@@ -13,9 +13,9 @@ use serde_json::{Map, Value, json};
 
 use super::{OutputArgs, document};
 use crate::{
-    discovery::{self, DiscoveryTarget},
+    admin::discovery::{self, DiscoveryTarget},
+    console::output::{self, CliOutputFormat, cell},
     error::{CommandError, ProcessExit},
-    output::{self, CliOutputFormat, cell},
 };
 
 const AFTER_HELP: &str = "KEY=VALUE sets a connector option, as listed by `hermod connectors KIND`. No workflow or \

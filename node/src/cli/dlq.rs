@@ -13,10 +13,10 @@ use hermod_api::ErrorCode;
 
 use super::OutputArgs;
 use crate::{
-    client::{self, ApiClient, SERVER_VARIABLE, SavedLogin},
-    config::NodeConfig,
+    client::{self, ApiClient, SavedLogin},
+    config::{NodeConfig, variable::SERVER_VARIABLE},
+    console::output::{self, CliOutputFormat},
     error::{CommandError, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 use operation::{DlqOperation, DlqSelection, DlqSeqRange};
 

@@ -4,8 +4,8 @@ use clap::Args;
 use hermod_api::ErrorCode;
 
 use crate::{
+    console::output,
     error::{CommandError, ProcessExit},
-    output,
 };
 
 const AFTER_HELP: &str = "Examples:\n  \

@@ -14,8 +14,8 @@ use serde_json::Value;
 
 use crate::{
     bundle::{self, FileFindingSeverity},
+    console::output,
     error::{CommandError, ErrorDetail, ProcessExit},
-    output,
 };
 
 const AFTER_HELP: &str = "FILE is output from the Go version of Hermod: a workflow export \

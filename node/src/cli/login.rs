@@ -11,10 +11,10 @@ use super::{ClientArgs, RoleArg};
 use crate::{
     client::{
         self, ApiClient, ClientSecret, PasswordPrompt, PasswordSession, SavedLogin, ServerAddress,
-        TOKEN_VARIABLE,
     },
+    config::variable::TOKEN_VARIABLE,
+    console::output,
     error::{CommandError, ProcessExit},
-    output,
 };
 
 const AFTER_HELP: &str = "The password is read from the terminal without echo, or from the first line of a file or \

@@ -8,7 +8,7 @@ use crate::{
     config::NodeConfig,
     error::{CommandError, ProcessExit},
     platform::{self, FrontendResources},
-    reload::ReloadReceiver,
+    process::reload::ReloadReceiver,
 };
 
 pub(super) fn run(

@@ -8,8 +8,8 @@ use hermod_api::ErrorCode;
 use hermod_chaos::prove::{self, CrashTestOptions};
 
 use crate::{
+    console::output,
     error::{CommandError, ProcessExit},
-    output,
 };
 
 const AFTER_HELP: &str = "Starts a separate node (webhook to file, acknowledgment level `durable`) and pushes messages \

@@ -10,10 +10,11 @@ use hermod_sdk::{SourceContext, SourceOpener};
 use crate::{
     bundle,
     config::NodeConfig,
+    console::output,
     data_dir::DataDir,
     error::{CommandError, ProcessExit},
-    node, output,
-    reload::ReloadReceiver,
+    node,
+    process::reload::ReloadReceiver,
     single_workflow,
 };
 

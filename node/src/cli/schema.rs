@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use super::ClientArgs;
 use crate::{
     client::ApiClient,
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "FILE contains the schema: *.avsc is Avro, *.proto is Protobuf, and anything else is JSON \

@@ -8,13 +8,16 @@ use hermod_sdk::Secret;
 use hermod_storage::registry::User;
 
 use crate::{
-    audit_log,
+    admin::{
+        audit_log,
+        control::{self, ControlRequest, PendingRecovery},
+    },
     client::{self, ClientSecret, PasswordPrompt},
     config::NodeConfig,
-    control::{self, ControlRequest, PendingRecovery},
+    console::output,
     data_dir::{DataDir, DataDirError},
     error::{CommandError, ProcessExit},
-    output, platform,
+    platform,
 };
 
 /// Name of the first administrator unless `--user` is given.

@@ -12,11 +12,11 @@ use hermod_api::ErrorCode;
 use hermod_storage::{StoreArchive, StoreKey};
 
 use crate::{
+    admin::control::{self, ControlRequest},
     config::{NodeConfig, database},
-    control::{self, ControlRequest},
+    console::output,
     data_dir::{self, DataDir},
     error::{CommandError, ProcessExit},
-    output,
     platform::{self, PendingStoreKey},
 };
 

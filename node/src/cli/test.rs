@@ -10,8 +10,8 @@ use serde_json::json;
 use super::OutputArgs;
 use crate::{
     bundle::{self, FileFindingSeverity},
+    console::output::{self, CliOutputFormat},
     error::{CommandError, ErrorDetail, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "Tests are defined in a workflow's `tests` key: input messages, and the output expected at each \

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{ClientArgs, RoleArg, login};
 use crate::{
     client,
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "A token cannot create other tokens, so `create` prompts for your password. The new token is \

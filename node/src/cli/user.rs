@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{ClientArgs, RoleArg};
 use crate::{
     client::{self, PasswordPrompt},
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "Passwords are read from the terminal without echo, or from the first line of a file or \

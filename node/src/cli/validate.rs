@@ -9,8 +9,8 @@ use serde_json::json;
 use super::OutputArgs;
 use crate::{
     bundle::{self, BundleValidationReport, FileFindingSeverity, ValidatedBundle},
+    console::output::{self, CliOutputFormat},
     error::ProcessExit,
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "Each line has the form FILE:LINE: POINTER: MESSAGE. No secrets are read and no connections are \

@@ -14,10 +14,10 @@ use serde_json::{Value, json};
 use super::OutputArgs;
 use crate::{
     config::NodeConfig,
-    damage,
+    console::output::{self, CliOutputFormat},
     data_dir::{self, log_dir},
+    data_log::damage,
     error::{CommandError, ErrorDetail, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "None of these commands modifies the log. While a node is running, the output may not be a \

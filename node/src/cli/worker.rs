@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::ClientArgs;
 use crate::{
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "A draining worker hands its workflows over to other workers and accepts no new ones. Drain a \

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use super::ClientArgs;
 use crate::{
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and sinks (*.json, *.yaml, *.yml, `-` for \

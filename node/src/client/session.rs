@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::{
     ApiClient, ClientCredentials, ClientSecret, PasswordPrompt, ServerAddress, problem, secret,
 };
-use crate::{error::CommandError, output};
+use crate::{console::output, error::CommandError};
 
 /// Returns whether only the second factor is missing.
 fn needs_second_factor(failure: &CommandError) -> bool {

@@ -10,8 +10,11 @@ use rustls::{
 };
 use rustls_platform_verifier::BuilderVerifierExt as _;
 
-use super::{CERTIFICATE_VARIABLE, KEY_VARIABLE, env_var};
-use crate::error::CommandError;
+use super::env_var;
+use crate::{
+    config::variable::{CERTIFICATE_VARIABLE, KEY_VARIABLE},
+    error::CommandError,
+};
 
 /// Builds the TLS configuration. For an unencrypted connection, no roots or client certificate are
 /// loaded.

@@ -7,7 +7,6 @@ use super::{
     FILE_VARIABLE,
     key::{ConfigKey, KEYS},
 };
-use crate::client::{CERTIFICATE_VARIABLE, KEY_VARIABLE, SERVER_VARIABLE, TOKEN_VARIABLE};
 
 /// Prefix of all Hermod environment variables.
 const PREFIX: &str = "HERMOD_";
@@ -226,6 +225,18 @@ pub(crate) fn ignored_notice(names: &[String]) -> String {
         names.join("`, `")
     )
 }
+
+/// Environment variable that holds the server URL.
+pub(crate) const SERVER_VARIABLE: &str = "HERMOD_SERVER";
+
+/// Environment variable that holds an API token.
+pub(crate) const TOKEN_VARIABLE: &str = "HERMOD_TOKEN";
+
+/// Environment variable with the path of a PEM client certificate for mutual TLS. The next one
+/// names its key.
+pub(crate) const CERTIFICATE_VARIABLE: &str = "HERMOD_CLIENT_CERT";
+
+pub(crate) const KEY_VARIABLE: &str = "HERMOD_CLIENT_KEY";
 
 #[cfg(test)]
 mod tests {

@@ -11,7 +11,7 @@ use hermod_engine::WorkflowPlan;
 use hermod_sdk::{PushProtocol, SourceOpener};
 
 use super::NodeEndpoints;
-use crate::{error::CommandError, output};
+use crate::{console::output, error::CommandError};
 
 /// The contents of the banner, printed once the address is known.
 pub(crate) struct StartupBanner {

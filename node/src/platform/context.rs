@@ -1,5 +1,7 @@
 //! State shared by all components of a node with a metadata store.
 
+pub(crate) mod history_store;
+
 use std::{
     sync::{Arc, OnceLock},
     time::Duration,
@@ -15,15 +17,16 @@ use hermod_wal::Log;
 use serde_json::{Map, Value};
 
 use super::{
-    assignment::ShardingStrategy,
-    catalog,
-    compatibility::{CONNECTORS, ClusterCompatibility},
-    history,
-    leases::LeaseKeeper,
-    metadata::NodeMetadata,
-    paths::EndpointDirectory,
+    base::{assignment::ShardingStrategy, node_id::hex},
+    documents::{
+        catalog,
+        compatibility::{CONNECTORS, ClusterCompatibility},
+        paths::EndpointDirectory,
+    },
+    metadata::{NodeMetadata, leases::LeaseKeeper},
 };
-use crate::dead_letters::{self, LocalDeadLetters};
+use crate::admin::dead_letters::{self, LocalDeadLetters};
+
 pub(super) use hermod_storage::registry::workflow_lease_name;
 
 /// The shared state of a node with a metadata store.
@@ -44,7 +47,7 @@ pub(super) struct PlatformContext {
     pub(super) engine: Engine,
     pub(super) log: Log,
     pub(super) dead_letters: LocalDeadLetters,
-    pub(super) history: history::NodeHistoryService,
+    pub(super) history: history_store::NodeHistoryService,
     pub(super) leases: Arc<LeaseKeeper>,
     pub(super) key: OnceLock<StoreKey>,
     pub(super) ttl: Duration,
@@ -186,14 +189,4 @@ impl PlatformContext {
         }
         Ok(bundle)
     }
-}
-
-/// Formats a node ID as it appears in documents.
-pub(super) fn hex(node: u64) -> String {
-    format!("{node:016x}")
-}
-
-/// Parses a node ID as it appears in documents.
-pub(super) fn parse_hex(text: &str) -> Option<u64> {
-    u64::from_str_radix(text, 16).ok()
 }

@@ -4,8 +4,10 @@
 mod bootstrap;
 mod change;
 mod key;
+pub(crate) mod leases;
 mod loopback;
 mod raft;
+pub(crate) mod relay;
 mod remote;
 mod server;
 mod shared;
@@ -20,6 +22,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_api::ErrorCode;
+use hermod_engine::TaskGroup;
 use hermod_storage::{
     IDENTITY, Kind, ObjectKey, RaftError, RaftStore, ReadConsistency, SqlStore, SqliteStore, Store,
     StoreError, StoreKey,
@@ -29,21 +32,21 @@ use hermod_storage::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::relay::RelayChannel;
-use crate::audit_log::STORE as STORE_FILE;
 use crate::{
+    admin::audit_log::STORE as STORE_FILE,
     config::{NodeConfig, database},
+    console::shell,
     data_dir::{DataDir, file_failure, store_dir, write_line},
     error::CommandError,
-    shell,
 };
+use loopback::LoopbackChannel;
+use relay::RelayChannel;
+use remote::RemotePlatform;
+
 pub(crate) use bootstrap::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
 pub(super) use change::{DatabaseSettings, apply_pending_move};
-use hermod_engine::TaskGroup;
-use loopback::LoopbackChannel;
-use remote::RemotePlatform;
 pub(super) use remote::{PlatformIdentity, WorkerHandshake};
 
 /// Timeout for closing the store.

@@ -6,8 +6,11 @@ use std::{path::Path, time::Duration};
 use hermod_api::SetupOffer;
 use hermod_storage::Kind;
 
-use super::{context::PlatformContext, handler::NodeRequestHandler};
-use crate::{node::NodeEndpoints, output, shell};
+use super::{context::PlatformContext, services::handler::NodeRequestHandler};
+use crate::{
+    console::{output, shell},
+    node::NodeEndpoints,
+};
 
 /// How long to wait for the directory's workflows to start before reporting ready.
 const START_TIMEOUT: Duration = Duration::from_secs(10);

@@ -10,8 +10,8 @@ use super::ApplyArgs;
 use crate::{
     bundle::ParsedDocument,
     client::{self, ApiClient, ClientResponse, DocumentChange, RequestBodyOrigin},
+    console::output::truncate,
     error::CommandError,
-    output::truncate,
 };
 
 /// Fields that the API adds and that are not part of the desired state.

@@ -17,8 +17,8 @@ use super::{
 use crate::{
     bundle::{self, FileFindingSeverity, ParsedDocument},
     client::{ApiClient, RequestBodyOrigin},
+    console::output,
     error::{CommandError, ErrorDetail},
-    output,
 };
 
 /// Reads the given files and the bundles in the given directories.

@@ -9,7 +9,7 @@ use hermod_api::ErrorCode;
 use hermod_storage::SqliteStoreOptions;
 
 use super::io_failure;
-use crate::{config::NodeConfig, data_dir, error::CommandError, shell};
+use crate::{config::NodeConfig, console::shell, data_dir, error::CommandError};
 
 /// Suffixes of a SQLite database and its sidecar files. A leftover write-ahead log belongs to the
 /// previous database.

@@ -15,8 +15,8 @@ use serde_json::Value;
 use super::remote::{LIMIT_MAX, invalid_response};
 use crate::{
     client::ApiClient,
+    console::output::{self, CliOutputFormat},
     error::CommandError,
-    output::{self, CliOutputFormat},
 };
 
 /// Interval between job status polls.

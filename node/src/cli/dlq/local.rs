@@ -20,13 +20,15 @@ use super::{
     view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
 };
 use crate::{
-    audit_log::LocalAuditLog,
-    control,
+    admin::{
+        audit_log::LocalAuditLog,
+        control,
+        dead_letters::{
+            self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
+        },
+    },
     data_dir::{DataDir, DataDirError, log_dir},
     data_log,
-    dead_letters::{
-        self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
-    },
     error::CommandError,
 };
 

@@ -4,7 +4,7 @@ use hermod_api::{ErrorCode, platform::extended::ExtendedDeadLetterGroups};
 use serde_json::Value;
 
 use super::{operation::DlqOperation, view::DlqListPage};
-use crate::{dead_letters::ChangeSummary, error::CommandError, output};
+use crate::{admin::dead_letters::ChangeSummary, console::output, error::CommandError};
 
 /// Prints the result of an operation.
 pub(super) fn result(operation: &DlqOperation, response: &Value) -> Result<(), CommandError> {

@@ -17,8 +17,8 @@ use super::{
 };
 use crate::{
     client::ApiClient,
+    console::output::{self, CliOutputFormat, truncate},
     error::CommandError,
-    output::{self, CliOutputFormat, truncate},
 };
 
 /// Maximum number of dead letters that the API lists per node and request.

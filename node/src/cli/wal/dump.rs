@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 
 use crate::{
     cli::OutputArgs,
+    console::output::{self, CliOutputFormat, truncate},
     error::ErrorDetail,
-    output::{self, CliOutputFormat, truncate},
 };
 
 /// Name prefix of the streams whose records are messages.

@@ -9,10 +9,12 @@ use serde_json::json;
 
 use crate::{
     cli::OutputArgs,
+    console::{
+        output::{self, CliOutputFormat},
+        shell,
+    },
     data_dir,
     error::CommandError,
-    output::{self, CliOutputFormat},
-    shell,
 };
 
 #[derive(Args)]

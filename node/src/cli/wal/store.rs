@@ -8,12 +8,14 @@ use serde_json::json;
 
 use super::repair::{WalRepairArgs, print_swap_command};
 use crate::{
+    admin::control,
     config::NodeConfig,
-    control,
+    console::{
+        output::{self, CliOutputFormat},
+        shell,
+    },
     data_dir::{DataDir, DataDirError, store_dir, store_log_dir},
     error::CommandError,
-    output::{self, CliOutputFormat},
-    shell,
 };
 
 /// Returns the directory of the store's log.

@@ -9,8 +9,8 @@ use super::{super::document, ClientArgs, WorkflowFileArg};
 use crate::{
     bundle::{FileFindingSeverity, ParsedDocument},
     client::{ApiClient, RequestBodyOrigin},
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 #[derive(Args)]

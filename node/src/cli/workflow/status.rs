@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::ClientArgs;
 use crate::{
     client::{ApiClient, ServerSentEvent},
+    console::output::{self, CliOutputFormat, cell, truncate},
     error::CommandError,
-    output::{self, CliOutputFormat, cell, truncate},
 };
 
 const HEADERS: [&str; 7] = [

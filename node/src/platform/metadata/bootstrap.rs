@@ -12,10 +12,10 @@ use serde_json::json;
 use super::{STORE_FILE, key, redacted_conn, server, sqlite, store_error};
 use crate::{
     config::{NodeConfig, database},
+    console::shell,
     data_dir::{self, DataDir, file_failure, store_dir},
     error::CommandError,
-    platform::identity,
-    shell,
+    platform::base::identity,
 };
 
 /// Creates the configured store from an archive, and records its location in the data directory.

@@ -20,10 +20,10 @@ use tokio::{sync::Mutex, time::timeout};
 use super::{NodeMetadata, create_store, format_chain, redacted_conn, server, sqlite, store_error};
 use crate::{
     config::{NodeConfig, database},
+    console::shell,
     data_dir::{DataDir, store_dir, write_line},
     error::CommandError,
-    platform::{context::parse_hex, heartbeat, identity},
-    shell,
+    platform::base::{identity, node_id::parse_hex, worker_record},
 };
 
 /// Timeout of the connection test.
@@ -35,7 +35,7 @@ const MASK: &str = "***";
 const SHARED_STORE_ERROR: &str = "other nodes use this metadata store and would stay on the old one; move it with `hermod store export FILE --hold` and `hermod store import FILE`, then restart every node with the new settings";
 
 /// The database settings of a running node.
-pub(in crate::platform) struct DatabaseSettings {
+pub(crate) struct DatabaseSettings {
     /// The configuration of the store in use.
     config: NodeConfig,
     saving: Mutex<()>,
@@ -64,7 +64,7 @@ fn file_text(config: &NodeConfig) -> String {
 }
 
 impl DatabaseSettings {
-    pub(in crate::platform) fn new(config: &NodeConfig) -> Self {
+    pub(crate) fn new(config: &NodeConfig) -> Self {
         Self {
             config: config.clone(),
             saving: Mutex::new(()),
@@ -72,7 +72,7 @@ impl DatabaseSettings {
     }
 
     /// Returns the store in use, without its password.
-    pub(in crate::platform) fn current(&self) -> StoreConnectionSettings {
+    pub(crate) fn current(&self) -> StoreConnectionSettings {
         StoreConnectionSettings {
             kind: self.config.db_type.clone(),
             conn: redacted_conn(&self.config),
@@ -84,7 +84,7 @@ impl DatabaseSettings {
     }
 
     /// Returns the saved change that takes effect at the next restart.
-    pub(in crate::platform) fn pending(&self) -> Option<DatabaseChange> {
+    pub(crate) fn pending(&self) -> Option<DatabaseChange> {
         let saved = self.saved()?;
         if file_text(&saved) == file_text(&self.config) {
             return None;
@@ -97,7 +97,7 @@ impl DatabaseSettings {
     }
 
     /// Tests the connection and reports what saving would do. Creates nothing.
-    pub(in crate::platform) async fn test(
+    pub(crate) async fn test(
         &self,
         metadata: &NodeMetadata,
         requested: &StoreConnectionSettings,
@@ -109,7 +109,7 @@ impl DatabaseSettings {
 
     /// Tests the connection, creates the tables in an empty database to verify its permissions, and
     /// saves the settings.
-    pub(in crate::platform) async fn save(
+    pub(crate) async fn save(
         &self,
         metadata: &NodeMetadata,
         requested: &StoreConnectionSettings,
@@ -121,7 +121,7 @@ impl DatabaseSettings {
         if target.db_type == "sqlite"
             && let Ok(options) = sqlite_options(&target, true)
         {
-            crate::protection::remember_sqlite_store(directory, &options.path);
+            crate::process::protection::remember_sqlite_store(directory, &options.path);
         }
         // In this order, a crash in between never leaves `db_config.yaml` pointing to an empty
         // store without its source.
@@ -278,7 +278,7 @@ async fn is_shared(metadata: &NodeMetadata, directory: &Path) -> Result<bool, Pl
     let now_ms = metadata.store.now_ms();
     let mut nodes: BTreeSet<u64> = workers
         .iter()
-        .filter(|(_, worker)| worker.is_alive(now_ms) && !heartbeat::is_remote(worker))
+        .filter(|(_, worker)| worker.is_alive(now_ms) && !worker_record::is_remote(worker))
         .filter_map(|(_, worker)| parse_hex(worker.node.as_deref()?))
         .collect();
     if let Some(this_node) = identity::node_id(directory) {
@@ -289,7 +289,7 @@ async fn is_shared(metadata: &NodeMetadata, directory: &Path) -> Result<bool, Pl
 
 /// Applies a pending move to another store, and returns the configuration to run with. If the copy
 /// fails, returns the previous configuration, and the next start retries.
-pub(in crate::platform) async fn apply_pending_move(
+pub(crate) async fn apply_pending_move(
     config: &NodeConfig,
     directory: &DataDir,
 ) -> Result<NodeConfig, CommandError> {

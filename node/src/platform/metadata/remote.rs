@@ -30,7 +30,7 @@ use super::config_error;
 use crate::{
     config::NodeConfig,
     error::CommandError,
-    platform::context::{hex, parse_hex},
+    platform::base::node_id::{hex, parse_hex},
 };
 use dialer::PlatformDialer;
 
@@ -48,26 +48,26 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The identity of a platform, as reported to workers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::platform) struct PlatformIdentity {
+pub(crate) struct PlatformIdentity {
     /// The identity of its store.
-    pub(in crate::platform) store: String,
+    pub(crate) store: String,
     /// The cluster ID that calls between nodes carry.
-    pub(in crate::platform) cluster: u64,
+    pub(crate) cluster: u64,
 }
 
 /// The handshake message that a gateway node and a remote worker exchange.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::platform) struct WorkerHandshake {
+pub(crate) struct WorkerHandshake {
     /// The sender's node ID.
-    pub(in crate::platform) node: String,
+    pub(crate) node: String,
     /// The address at which other nodes reach the gateway, and through it the worker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(in crate::platform) address: Option<String>,
+    pub(crate) address: Option<String>,
 }
 
 impl WorkerHandshake {
     /// Returns the sender's node ID.
-    pub(in crate::platform) fn id(&self) -> Option<u64> {
+    pub(crate) fn id(&self) -> Option<u64> {
         parse_hex(&self.node)
     }
 }

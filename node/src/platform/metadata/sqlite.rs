@@ -36,7 +36,7 @@ pub(super) async fn open(
     let recorded = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
     let mut options = options(config, directory)?;
     options.create = recorded.is_none();
-    crate::protection::remember_sqlite_store(directory, &options.path);
+    crate::process::protection::remember_sqlite_store(directory, &options.path);
     match SqliteStore::open(options).await {
         Err(SqliteOpenError::Missing { path }) => {
             let message = format!(

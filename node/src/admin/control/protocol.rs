@@ -1,0 +1,140 @@
+//! The wire protocol of the control socket.
+
+use std::{io, time::Duration};
+
+use hermod_api::ErrorCode;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::{
+    io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
+    net::UnixStream,
+};
+
+use crate::{admin::dead_letters, error::CommandError};
+
+/// Name of the socket in the data directory.
+pub(super) const SOCKET: &str = "control.sock";
+
+/// Maximum size of a request or response.
+const LINE_BYTES_MAX: u64 = 64 << 20;
+
+/// Request timeout. Replaying many dead letters can take a while.
+pub(super) const TIMEOUT: Duration = Duration::from_mins(5);
+
+/// A control socket request.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ControlRequest {
+    /// A dead-letter query or change.
+    DeadLetters(dead_letters::LocalDeadLetterRequest),
+    /// Creates the first administrator.
+    SetUp {
+        /// The username.
+        user: String,
+        /// The password.
+        password: String,
+        /// Whether to reset or add the administrator if the platform is already set up.
+        #[serde(default)]
+        recover: bool,
+    },
+    /// Issues a new setup link.
+    RenewSetup,
+    /// Describes the cluster.
+    Cluster,
+    /// Removes a node from the cluster.
+    RemoveNode {
+        /// The node name.
+        name: String,
+    },
+    /// Promotes a member to voter.
+    Promote {
+        /// The node name.
+        name: String,
+    },
+    /// Transfers leadership.
+    TransferLeader {
+        /// The new leader. Defaults to the member with the least lag.
+        to: Option<String>,
+    },
+    /// Exports the entire metadata store to the data directory.
+    CopyStore {
+        /// Whether to block writes afterward, until the store is released.
+        hold: bool,
+    },
+    /// Unblocks writes to the metadata store.
+    ReleaseStore,
+    /// Pins the current files of the write-ahead log so that they can be copied.
+    HoldLog,
+    /// Releases the pinned files. Fails if the hold did not last until now.
+    ReleaseLog {
+        /// The ID of the hold.
+        hold: u64,
+    },
+    /// Lists the backlogs on disk.
+    Backlogs,
+    /// Discards an orphaned backlog.
+    DiscardBacklog {
+        /// The stream of the backlog.
+        stream: String,
+    },
+    /// Allows a backlog that was declared lost to be drained.
+    ReleaseBacklog {
+        /// The stream of the backlog.
+        stream: String,
+    },
+}
+
+/// A control socket response.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum ControlResponse {
+    Ok(Value),
+    Error { code: String, message: String },
+}
+
+impl From<Result<Value, CommandError>> for ControlResponse {
+    fn from(result: Result<Value, CommandError>) -> Self {
+        match result {
+            Ok(value) => Self::Ok(value),
+            Err(failure) => Self::Error {
+                code: failure.code.text().to_owned(),
+                message: failure.message,
+            },
+        }
+    }
+}
+
+impl ControlResponse {
+    pub(super) fn into_result(self) -> Result<Value, CommandError> {
+        match self {
+            Self::Ok(value) => Ok(value),
+            Self::Error { code, message } => {
+                let candidate = ErrorCode::ALL
+                    .iter()
+                    .find(|candidate| candidate.text() == code);
+                Err(CommandError::new(
+                    candidate.copied().unwrap_or(ErrorCode::Control),
+                    message,
+                ))
+            }
+        }
+    }
+}
+
+pub(super) async fn read_line(stream: &mut UnixStream) -> io::Result<String> {
+    let mut line = String::new();
+    BufReader::new(stream.take(LINE_BYTES_MAX))
+        .read_line(&mut line)
+        .await?;
+    if !line.ends_with('\n') {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    Ok(line)
+}
+
+pub(super) async fn write_line(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(value)?;
+    line.push(b'\n');
+    stream.write_all(&line).await?;
+    stream.flush().await
+}

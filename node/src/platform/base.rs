@@ -1,0 +1,9 @@
+//! Definitions that the rest of the platform builds on: node IDs and identity, worker records, the
+//! rules that assign workflows to workers, error conversion and coarse durations.
+
+pub(crate) mod assignment;
+pub(crate) mod duration;
+pub(crate) mod error;
+pub(crate) mod identity;
+pub(crate) mod node_id;
+pub(crate) mod worker_record;

@@ -1,0 +1,87 @@
+//! The fields that heartbeats write to a worker's document, and how to read them.
+
+use std::time::Duration;
+
+use hermod_api::platform::DiskSpace;
+use hermod_storage::registry::WorkerRecord;
+use serde_json::Value;
+
+use super::assignment::WorkerShard;
+
+/// Document fields for the last heartbeat and the start of the current uninterrupted uptime.
+pub(crate) const SEEN: &str = "seen_ms";
+pub(crate) const SINCE: &str = "since_ms";
+
+/// Document field that marks a worker's first run. A worker that has never been down is not
+/// flapping.
+pub(crate) const FIRST: &str = "first";
+
+/// Document field for the capacity of the disk that holds the worker's log.
+pub(crate) const DISK: &str = "disk";
+
+/// Document field for the worker's shard, under static sharding.
+pub(crate) const SHARE: &str = "share";
+
+/// Document field that marks a remote worker, connected through a platform node.
+pub(crate) const REMOTE: &str = "afar";
+
+/// A returning worker takes workflows from others only after it has been up for this many lease
+/// TTLs.
+const SETTLED_LEASES: u64 = 3;
+
+/// Returns whether a worker is eligible for workflows: it sent a heartbeat within the lease TTL and
+/// is not draining.
+pub(crate) fn is_live(worker: &WorkerRecord, now_ms: u64, ttl: Duration) -> bool {
+    worker.takes_workflows(now_ms, millis(ttl))
+}
+
+/// Returns whether a worker has been up long enough to take over workflows from another.
+pub(crate) fn is_settled(worker: &WorkerRecord, now_ms: u64, ttl: Duration) -> bool {
+    let since = worker.more.get(SINCE).and_then(Value::as_u64);
+    let is_first = worker.more.get(FIRST).and_then(Value::as_bool) == Some(true);
+    is_first || since.is_none_or(|since| now_ms >= since + SETTLED_LEASES * millis(ttl))
+}
+
+/// Returns a worker's disk space, if it has reported it.
+pub(crate) fn disk(worker: &WorkerRecord) -> Option<DiskSpace> {
+    let disk = worker.more.get(DISK)?;
+    serde_json::from_value(disk.clone()).ok()
+}
+
+/// Returns whether a worker is reachable only through its gateway node.
+pub(crate) fn is_remote(worker: &WorkerRecord) -> bool {
+    worker.more.get(REMOTE).and_then(Value::as_bool) == Some(true)
+}
+
+/// Returns a worker's shard, if it uses static sharding.
+pub(crate) fn shard(worker: &WorkerRecord) -> Option<WorkerShard> {
+    let share = worker.more.get(SHARE)?;
+    serde_json::from_value(share.clone()).ok()
+}
+
+pub(crate) fn millis(duration: Duration) -> u64 {
+    duration.as_millis() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn new_worker_settles_at_once_and_returning_worker_after_three_ttls() {
+        let ttl = Duration::from_secs(10);
+        let worker = |more: Value| {
+            let mut document = json!({"id": "a", SINCE: 100_000});
+            document
+                .as_object_mut()
+                .unwrap()
+                .extend(more.as_object().unwrap().clone());
+            serde_json::from_value::<WorkerRecord>(document).unwrap()
+        };
+        assert!(is_settled(&worker(json!({FIRST: true})), 100_000, ttl));
+        assert!(!is_settled(&worker(json!({})), 129_999, ttl));
+        assert!(is_settled(&worker(json!({})), 130_000, ttl));
+    }
+}

@@ -1,0 +1,12 @@
+//! Communication between nodes: heartbeats, membership and compatibility levels, requests to peers,
+//! forwarded pushes and subscriptions, and the gateway and metrics of remote workers.
+
+pub(crate) mod heartbeat;
+pub(crate) mod level_reports;
+pub(crate) mod members;
+pub(crate) mod peers;
+pub(crate) mod push;
+pub(crate) mod remote_metrics;
+pub(crate) mod rpc;
+pub(crate) mod subscriptions;
+pub(crate) mod worker_gateway;

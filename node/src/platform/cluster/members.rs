@@ -1,0 +1,175 @@
+//! Describes the cluster from the best-informed node: the leader hears from every member, a
+//! follower only from the leader.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use hermod_api::platform::{ClusterMemberInfo, ClusterOverview};
+use hermod_storage::{RaftStore, StoreRole, registry::WorkerRecord};
+use serde_json::Value;
+use tokio::time::timeout;
+
+use super::{
+    peers,
+    rpc::{self, NodeRuntimeRequest},
+};
+use crate::platform::{
+    base::{
+        node_id::{hex, parse_hex},
+        worker_record,
+    },
+    context::PlatformContext,
+};
+
+/// A voter that has been silent for this long counts as down. The web UI uses the same threshold.
+const HEARD_MAX: Duration = ClusterOverview::HEARD_MAX;
+
+/// How long a member may take to respond before it counts as unreachable.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns the leader's view of the cluster if the leader responds, and otherwise this node's.
+pub(crate) async fn cluster(core: &PlatformContext) -> ClusterOverview {
+    let Some(raft) = &core.metadata.raft else {
+        return local_view(core).await;
+    };
+    let leader = raft.status().leader;
+    let mut cluster = if leader == Some(raft.id()) {
+        local_view(core).await
+    } else if let Some(leader) = leader
+        && let Some(cluster) = fetch_view(core, leader).await
+        && is_led_by(&cluster, leader)
+    {
+        ClusterOverview {
+            node: core.name.clone(),
+            ..cluster
+        }
+    } else {
+        poll_members(core).await
+    };
+    // Raft notices a lost majority only after its election timeout.
+    if !cluster.hears_majority() {
+        (cluster.writable, cluster.survives) = (false, 0);
+    }
+    cluster
+}
+
+fn is_led_by(cluster: &ClusterOverview, node: u64) -> bool {
+    let is_leader = |member: &ClusterMemberInfo| member.role == "leader" && member.id == hex(node);
+    cluster.members.iter().any(is_leader)
+}
+
+async fn fetch_view(core: &PlatformContext, node: u64) -> Option<ClusterOverview> {
+    let peer = peers::find(core, node).await?;
+    let response = timeout(
+        RESPONSE_TIMEOUT,
+        rpc::call_peer(core, &peer, NodeRuntimeRequest::Cluster),
+    );
+    response.await.ok()?.ok()
+}
+
+/// Polls every member. Followers do not hear from each other, so without a leader this is the only
+/// way to tell an election from a lost quorum.
+async fn poll_members(core: &PlatformContext) -> ClusterOverview {
+    let mut cluster = local_view(core).await;
+    let polls = cluster.members.iter_mut().map(|member| async move {
+        let Some(node) = parse_hex(&member.id).filter(|node| *node != core.owner.node) else {
+            return;
+        };
+        member.heard_ms_ago = match fetch_view(core, node).await {
+            Some(_) => Some(0),
+            None => member
+                .heard_ms_ago
+                .filter(|ago| Duration::from_millis(*ago) >= HEARD_MAX),
+        };
+    });
+    join_all(polls.collect::<Vec<_>>()).await;
+    cluster
+}
+
+/// Returns this node's view of the cluster.
+pub(crate) async fn local_view(core: &PlatformContext) -> ClusterOverview {
+    let writable = core.store().health().writable;
+    let workers = core.registry().workers().await.unwrap_or_default();
+    let workers: Vec<WorkerRecord> = workers.into_iter().map(|(_, worker)| worker).collect();
+    let (leader, term, survives, members) = match &core.metadata.raft {
+        Some(raft) => raft_membership(raft, &workers),
+        None => (None, None, 0, database_membership(core, &workers)),
+    };
+    ClusterOverview {
+        node: core.name.clone(),
+        leader,
+        term,
+        writable,
+        survives,
+        members,
+    }
+}
+
+type MembershipView = (Option<String>, Option<u64>, u32, Vec<ClusterMemberInfo>);
+
+fn raft_membership(raft: &RaftStore, workers: &[WorkerRecord]) -> MembershipView {
+    let status = raft.status();
+    let leader = status.members.iter().find(|member| member.leader);
+    let leader = leader.map(|leader| leader.name.clone());
+    let voters = status.members.iter().filter(|member| member.voter);
+    let is_responsive = |member: &&hermod_storage::RaftMemberStatus| {
+        member.silent.is_some_and(|silent| silent < HEARD_MAX)
+    };
+    // Only members known to be up count toward fault tolerance.
+    let responsive = voters.clone().filter(is_responsive).count();
+    let survives = responsive.saturating_sub(voters.count() / 2 + 1);
+    let members = status.members.iter().map(|member| {
+        let id = hex(member.id);
+        let worker = workers
+            .iter()
+            .find(|worker| worker.node.as_deref() == Some(&*id));
+        ClusterMemberInfo {
+            version: worker.and_then(|worker| string_field(worker, "version")),
+            disk: worker.and_then(worker_record::disk),
+            role: role(member, status.id, status.role).to_owned(),
+            name: member.name.clone(),
+            address: member.address.clone(),
+            voter: member.voter,
+            heard_ms_ago: member.silent.map(|silent| silent.as_millis() as u64),
+            id,
+        }
+    });
+    let survives = u32::try_from(survives).unwrap_or(0);
+    (leader, Some(status.term), survives, members.collect())
+}
+
+/// Lists the nodes that share a database. Their fault tolerance depends on the database.
+fn database_membership(core: &PlatformContext, workers: &[WorkerRecord]) -> Vec<ClusterMemberInfo> {
+    let now_ms = core.store().now_ms();
+    let members = workers.iter().filter_map(|worker| {
+        Some(ClusterMemberInfo {
+            name: worker.name.clone(),
+            id: worker.node.clone()?,
+            address: string_field(worker, "address").unwrap_or_default(),
+            role: "client".to_owned(),
+            voter: false,
+            heard_ms_ago: worker.seen_ms.map(|seen| now_ms.saturating_sub(seen)),
+            version: string_field(worker, "version"),
+            disk: worker_record::disk(worker),
+        })
+    });
+    members.collect()
+}
+
+fn string_field(worker: &WorkerRecord, name: &str) -> Option<String> {
+    let value = worker.more.get(name).and_then(Value::as_str);
+    value.map(str::to_owned)
+}
+
+fn role(
+    member: &hermod_storage::RaftMemberStatus,
+    own_id: u64,
+    own_role: StoreRole,
+) -> &'static str {
+    match (member.leader, member.voter) {
+        (true, _) => "leader",
+        (_, false) => "learner",
+        _ if member.id == own_id && own_role == StoreRole::Candidate => "candidate",
+        _ => "follower",
+    }
+}

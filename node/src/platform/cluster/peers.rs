@@ -1,0 +1,96 @@
+//! Discovers the other nodes and addresses calls to them.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use hermod_storage::channel::{RpcRequest, RpcTopic};
+use serde_json::Value;
+
+use crate::platform::{
+    base::{
+        node_id::{hex, parse_hex},
+        worker_record,
+    },
+    context::PlatformContext,
+};
+
+/// Another node in the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PeerNode {
+    pub(crate) id: u64,
+    pub(crate) name: String,
+    pub(crate) address: String,
+}
+
+/// Returns all other nodes: the Raft members or the workers that share the database, plus remote
+/// workers.
+pub(crate) async fn all(core: &PlatformContext) -> Vec<PeerNode> {
+    let mut members = Vec::new();
+    let is_raft = core.metadata.raft.is_some();
+    if let Some(raft) = &core.metadata.raft {
+        let status = raft.status();
+        let others = status
+            .members
+            .into_iter()
+            .filter(|member| member.id != status.id);
+        members.extend(others.map(|member| PeerNode {
+            id: member.id,
+            name: member.name,
+            address: member.address,
+        }));
+    }
+    // Without a membership list, a node that has been silent for a while is considered gone.
+    let now_ms = core.store().now_ms();
+    let workers = core.registry().workers().await.unwrap_or_default();
+    let live = workers
+        .into_iter()
+        .map(|(_, worker)| worker)
+        .filter(|worker| worker.is_alive(now_ms));
+    members.extend(live.filter_map(|worker| {
+        let id = parse_hex(worker.node.as_deref()?)?;
+        let is_remote = worker_record::is_remote(&worker);
+        let address = worker.more.get("address").and_then(Value::as_str);
+        // A remote worker's gateway can reach it without an address.
+        let address = address.or(is_remote.then_some(""))?.to_owned();
+        (id != core.owner.node && (is_remote || !is_raft)).then_some(PeerNode {
+            id,
+            name: worker.name,
+            address,
+        })
+    }));
+    members
+}
+
+/// Returns the peer with the given ID.
+pub(crate) async fn find(core: &PlatformContext, id: u64) -> Option<PeerNode> {
+    all(core).await.into_iter().find(|peer| peer.id == id)
+}
+
+/// Builds a call to a peer.
+pub(crate) fn call(
+    core: &PlatformContext,
+    peer: &PeerNode,
+    topic: RpcTopic,
+    body: Bytes,
+) -> RpcRequest {
+    RpcRequest {
+        cluster: core.metadata.cluster(),
+        from: core.owner.node,
+        to: peer.id,
+        topic,
+        body,
+    }
+}
+
+/// Timeout of a request to another node about its own data.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns the name of a node, such as a workflow's previous owner, given its ID.
+pub(crate) async fn node_name(core: &PlatformContext, node: u64) -> String {
+    let id = hex(node);
+    let workers = core.registry().workers().await.unwrap_or_default();
+    let found = workers
+        .into_iter()
+        .find(|(_, worker)| worker.node.as_deref() == Some(&*id));
+    found.map_or(id, |(_, worker)| worker.name)
+}

@@ -1,0 +1,35 @@
+//! Requests about dead-letter jobs.
+
+use hermod_api::platform::{DeadLetterJobOptions, DeadLetterSelection, JobAction};
+use serde::{Deserialize, Serialize};
+
+use crate::admin::dead_letters::SliceBounds;
+
+/// A request to process one slice of a job.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct JobSliceRequest {
+    pub(crate) job: String,
+    /// Position of the slice in the job, starting at 1.
+    pub(crate) number: u64,
+    pub(crate) workflow: String,
+    /// The action to apply. Without one, dead letters are only counted.
+    pub(crate) action: Option<JobAction>,
+    pub(crate) which: DeadLetterSelection,
+    pub(crate) span: SliceBounds,
+}
+
+/// A job request to a node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeJobRequest {
+    /// Processes a slice, or returns its outcome.
+    Step(Box<JobSliceRequest>),
+    /// Like `JobSliceRequest`, with extended job options. A separate variant, so that older nodes
+    /// reject the slice instead of ignoring the options.
+    StepWith {
+        step: Box<JobSliceRequest>,
+        more: DeadLetterJobOptions,
+    },
+    /// Cancels a job that this node coordinates.
+    Cancel { job: String },
+}

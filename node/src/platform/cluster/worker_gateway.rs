@@ -1,0 +1,255 @@
+//! The gateway for remote workers, which connect to this node instead of to a database.
+//!
+//! Anyone with the registration token is trusted as part of the platform: a worker receives the
+//! store encryption key, because it decrypts the secrets of its sources and sinks. It has no access
+//! to users, sessions or API tokens.
+
+use std::{
+    fmt, fs, io,
+    path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use hermod_api::{CallDirection, WorkerGateway};
+use hermod_sdk::Secret;
+use hermod_storage::{
+    Kind, RemoteStoreServer, StoreKey,
+    channel::{
+        BoxedIo, ConnectionSide, NodeTlsIdentity, RpcError, RpcHandler, RpcRequest, RpcTopic,
+        RpcTunnelClient, RpcTunnelServer,
+    },
+};
+use tokio_util::sync::CancellationToken;
+
+use super::peers;
+use crate::{
+    config::NodeConfig,
+    data_dir::write_line,
+    platform::{
+        context::PlatformContext,
+        metadata::{PlatformIdentity, WorkerHandshake},
+    },
+};
+
+/// Domain separator that distinguishes the registration token from other values derived from the
+/// store key.
+const PURPOSE: &[u8] = b"hermod worker registration v1";
+
+/// File in the data directory that holds the token, for local workers and for operators.
+const TOKEN_FILE: &str = "worker.token";
+
+/// Object kinds that workers may not read.
+const RESTRICTED_KINDS: &[Kind] = &[Kind::User, Kind::Token, Kind::Session];
+
+/// How long a worker may take to identify itself.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Accepts connections from remote workers.
+pub(crate) struct RemoteWorkerGateway {
+    core: Arc<PlatformContext>,
+    /// The configured registration token.
+    token: Option<Secret>,
+    is_production: bool,
+    directory: PathBuf,
+    state: OnceLock<GatewayState>,
+}
+
+struct GatewayState {
+    identity: NodeTlsIdentity,
+    answering: RpcTunnelServer,
+}
+
+impl fmt::Debug for RemoteWorkerGateway {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("RemoteWorkerGateway")
+            .finish_non_exhaustive()
+    }
+}
+
+impl RemoteWorkerGateway {
+    pub(crate) fn new(core: Arc<PlatformContext>, config: &NodeConfig, directory: &Path) -> Self {
+        Self {
+            core,
+            token: config.worker_reg_token.clone(),
+            is_production: config.is_production,
+            directory: directory.to_owned(),
+            state: OnceLock::new(),
+        }
+    }
+
+    /// Initializes the gateway once the store key is available.
+    fn open(&self) -> Result<&GatewayState, String> {
+        if let Some(state) = self.state.get() {
+            return Ok(state);
+        }
+        let key = self.core.key.get().ok_or("this node is starting")?;
+        let token = match &self.token {
+            Some(token) => token.resolve().map_err(|error| error.to_string())?,
+            None if self.is_production => {
+                return Err(
+                    "`HERMOD_ENV=production` accepts workers only if HERMOD_WORKER_REG_TOKEN is \
+                     set, and it is not set on this node"
+                        .to_owned(),
+                );
+            }
+            None => derive_token(key),
+        };
+        let identity = NodeTlsIdentity::from_secret(token.trim().as_bytes(), &self.core.name);
+        let identity = identity.map_err(|_| {
+            "this node's registration token is too short for remote workers; it must be at least 16 bytes"
+        })?;
+        let handler = WorkerRequestHandler {
+            core: self.core.clone(),
+            store: RemoteStoreServer::new(self.core.store().clone(), RESTRICTED_KINDS),
+        };
+        let answering = RpcTunnelServer::new(&identity, Arc::new(handler));
+        Ok(self.state.get_or_init(|| GatewayState {
+            identity,
+            answering,
+        }))
+    }
+
+    /// Performs the handshake with a worker, and keeps the connection open for calls to it.
+    async fn register_connection(
+        &self,
+        connection: BoxedIo,
+        identity: &NodeTlsIdentity,
+    ) -> anyhow::Result<()> {
+        let line =
+            RpcTunnelClient::open("a worker", connection, ConnectionSide::Accepted, identity)
+                .await?;
+        let core = &self.core;
+        let greeting = WorkerHandshake {
+            node: core.node_hex(),
+            address: core.metadata.address(),
+        };
+        let call = RpcRequest {
+            cluster: core.metadata.cluster(),
+            from: core.owner.node,
+            to: 0,
+            topic: RpcTopic::Meet,
+            body: serde_json::to_vec(&greeting)?.into(),
+        };
+        let response = line.call(call, HANDSHAKE_TIMEOUT).await?;
+        let worker: WorkerHandshake = serde_json::from_slice(&response)?;
+        let node = worker.id();
+        let node = node.ok_or_else(|| anyhow::anyhow!("the worker did not identify itself"))?;
+        tracing::info!(node = worker.node, "worker connected");
+        core.metadata.relay.register(node, line).await;
+        tracing::info!(node = worker.node, "worker disconnected");
+        Ok(())
+    }
+}
+
+/// Derives the default registration token, which is the same on every node of a store.
+fn derive_token(key: &StoreKey) -> String {
+    key.mark(PURPOSE)
+}
+
+/// Writes the registration token for local workers to find, unless one is configured.
+pub(crate) fn write_token_file(
+    config: &NodeConfig,
+    directory: &Path,
+    key: &StoreKey,
+) -> io::Result<()> {
+    if config.worker_reg_token.is_none() && !config.is_production {
+        return write_line(directory, TOKEN_FILE, &derive_token(key));
+    }
+    match fs::remove_file(directory.join(TOKEN_FILE)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        _ => Ok(()),
+    }
+}
+
+#[async_trait]
+impl WorkerGateway for RemoteWorkerGateway {
+    fn refuses(&self) -> Option<String> {
+        self.open().err()
+    }
+
+    fn token_file(&self) -> Option<PathBuf> {
+        let file = std::path::absolute(self.directory.join(TOKEN_FILE)).ok()?;
+        file.exists().then_some(file)
+    }
+
+    async fn serve(&self, connection: BoxedIo, calls: CallDirection, stop: CancellationToken) {
+        let Ok(state) = self.open() else { return };
+        let served = match calls {
+            CallDirection::ByWorker => {
+                let answered = state
+                    .answering
+                    .over(connection, ConnectionSide::Accepted, stop);
+                answered.await.map_err(Into::into)
+            }
+            CallDirection::ByPlatform => stop
+                .run_until_cancelled(self.register_connection(connection, &state.identity))
+                .await
+                .unwrap_or(Ok(())),
+        };
+        if let Err(error) = served {
+            tracing::debug!(%error, "worker connection closed");
+        }
+    }
+}
+
+/// Handles requests from remote workers.
+struct WorkerRequestHandler {
+    core: Arc<PlatformContext>,
+    store: RemoteStoreServer,
+}
+
+impl WorkerRequestHandler {
+    /// Relays a call to its destination node, as if this node had made it.
+    async fn relay(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
+        let core = &self.core;
+        let is_local = [0, core.owner.node].contains(&call.to);
+        if is_local {
+            return core.metadata.router.admitted(call, timeout).await;
+        }
+        let peer = peers::find(core, call.to).await;
+        let peer = peer.ok_or("the destination node is unknown")?;
+        let call = peers::call(core, &peer, call.topic, call.body);
+        match core
+            .metadata
+            .channel
+            .call(&peer.address, call, timeout)
+            .await
+        {
+            Ok(body) => Ok(body),
+            Err(RpcError::Unknown { .. }) => std::future::pending().await,
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+#[async_trait]
+impl RpcHandler for WorkerRequestHandler {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
+        let metadata = &self.core.metadata;
+        if call.cluster != 0 && call.cluster != metadata.cluster() {
+            return Err("the worker belongs to a different platform".to_owned());
+        }
+        match call.topic {
+            RpcTopic::Meet => {
+                let platform = PlatformIdentity {
+                    store: metadata.id(),
+                    cluster: metadata.cluster(),
+                };
+                let response = serde_json::to_vec(&platform).map_err(|error| error.to_string())?;
+                Ok(response.into())
+            }
+            RpcTopic::Store => self.store.handle(call, timeout).await,
+            RpcTopic::StoreKey => {
+                let key = self.core.key.get().ok_or("this node is starting")?;
+                Ok(Bytes::copy_from_slice(key.expose()))
+            }
+            RpcTopic::Push | RpcTopic::Question | RpcTopic::Listen => {
+                self.relay(call, timeout).await
+            }
+            _ => Err(format!("workers may not send `{:?}` requests", call.topic)),
+        }
+    }
+}

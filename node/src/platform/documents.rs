@@ -1,0 +1,8 @@
+//! Workflow, source and sink documents: the connector catalog, validation, compatibility levels,
+//! the endpoints that documents claim, connection tests and dry runs.
+
+pub(crate) mod catalog;
+pub(crate) mod compatibility;
+pub(crate) mod paths;
+pub(crate) mod probe;
+pub(crate) mod trace;

@@ -1,0 +1,234 @@
+//! Maps external endpoints to workflows: the paths that clients push to, and the streams that they
+//! subscribe to.
+
+mod claims;
+mod index;
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    sync::{Arc, PoisonError, RwLock},
+    time::Duration,
+};
+
+use hermod_api::{
+    PushSourceLocation,
+    platform::{DocumentDiagnostic, EndpointClaim},
+};
+use hermod_storage::{
+    Kind, ObjectKey, ReadConsistency, StoreEvent,
+    registry::{self, MetadataRegistry},
+};
+use serde_json::Value;
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep_until, timeout},
+};
+use tokio_util::sync::CancellationToken;
+
+use claims::ProposedChange;
+use index::EndpointIndex;
+
+pub(crate) use index::WorkflowEndpoint;
+
+/// Delay before reading changes, so that several are handled together.
+const DEBOUNCE: Duration = Duration::from_millis(20);
+
+/// Interval between refreshes when no change is signaled.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Minimum interval between linearizable reads triggered by unknown paths.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Timeout of such a read.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The workflows of each endpoint.
+#[derive(Default)]
+struct EndpointRoutes {
+    /// The active workflows, by endpoint.
+    active: HashMap<WorkflowEndpoint, BTreeSet<String>>,
+    /// Endpoints whose workflows are all stopped.
+    stopped: HashSet<WorkflowEndpoint>,
+    /// Why a workflow cannot use its endpoint, by workflow ID.
+    conflicts: HashMap<String, String>,
+}
+
+impl EndpointRoutes {
+    /// Resolves duplicate claims in favor of the lowest workflow ID. Releases that did not check on
+    /// publish could store them.
+    fn resolve_conflicts(&mut self) {
+        let Self {
+            active,
+            stopped,
+            conflicts,
+        } = self;
+        stopped.retain(|endpoint| !active.contains_key(endpoint));
+        for (endpoint, ids) in active {
+            let mut ids = ids.iter();
+            let Some(first) = ids.next() else { continue };
+            let conflict = |id: &String| {
+                let conflict = format!("the {endpoint} is already used by workflow `{first}`");
+                (id.clone(), conflict)
+            };
+            conflicts.extend(ids.map(conflict));
+        }
+    }
+}
+
+/// The cluster-wide map of endpoints to workflows.
+#[derive(Default)]
+pub(crate) struct EndpointDirectory {
+    routes: RwLock<EndpointRoutes>,
+    index: Mutex<EndpointIndex>,
+    /// Held from checking a claim until it is saved.
+    claiming: Arc<Mutex<()>>,
+    /// Start time of the last on-demand refresh.
+    caught_up: Mutex<Option<Instant>>,
+}
+
+impl EndpointDirectory {
+    /// Returns the workflow that owns an endpoint.
+    pub(crate) fn workflow(&self, endpoint: &WorkflowEndpoint) -> Option<String> {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.active.get(endpoint)?.first().cloned()
+    }
+
+    /// Returns whether an endpoint belongs to a stopped workflow.
+    pub(crate) fn is_stopped(&self, endpoint: &WorkflowEndpoint) -> bool {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.stopped.contains(endpoint)
+    }
+
+    /// Returns why a workflow cannot use its endpoint, if one with a lower ID owns it.
+    pub(crate) fn conflict(&self, workflow: &str) -> Option<String> {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.conflicts.get(workflow).cloned()
+    }
+
+    /// Looks up whether any workflow owns the endpoint. On a miss, retries after a linearizable
+    /// read, because the workflow may have just been created on another node, or this node may have
+    /// just started.
+    pub(crate) async fn locate(
+        &self,
+        registry: &MetadataRegistry,
+        endpoint: &WorkflowEndpoint,
+    ) -> PushSourceLocation {
+        let is_owned = || self.workflow(endpoint).is_some();
+        if is_owned() {
+            return PushSourceLocation::Elsewhere;
+        }
+        match timeout(CATCH_UP_TIMEOUT, self.catch_up(registry)).await {
+            Ok(Ok(())) if is_owned() => PushSourceLocation::Elsewhere,
+            Ok(Ok(())) => PushSourceLocation::Nowhere,
+            Ok(Err(_)) | Err(_) => PushSourceLocation::Unknown,
+        }
+    }
+
+    /// Checks that saving a bundle would not give a workflow an endpoint that another one holds.
+    /// Further claims on this node wait until the result is dropped.
+    pub(crate) async fn claim(
+        &self,
+        registry: &MetadataRegistry,
+        bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
+        let proposal = ProposedChange::from_bundle(bundle);
+        if !proposal.may_have_endpoints() {
+            return Ok(None);
+        }
+        let claim = self.claiming.clone().lock_owned().await;
+        // Without a quorum the save fails anyway, and validation can rely on the local replica.
+        if !matches!(
+            timeout(CATCH_UP_TIMEOUT, wait_for_latest(registry)).await,
+            Ok(Ok(()))
+        ) {
+            tracing::debug!("checking endpoints against this node's replica of the store");
+        }
+        if let Err(error) = self.refresh(registry).await {
+            tracing::warn!(%error, "cannot read workflow endpoints");
+        }
+        let conflicts = proposal.conflicts(&*self.index.lock().await);
+        if conflicts.is_empty() {
+            Ok(Some(claim))
+        } else {
+            Err(conflicts)
+        }
+    }
+
+    /// Rebuilds the routes from the store.
+    async fn refresh(&self, registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
+        let mut index = self.index.lock().await;
+        index.refresh(registry).await?;
+        let mut routes = EndpointRoutes::default();
+        for (id, workflow) in &index.workflows {
+            for (_, endpoint) in workflow.endpoints(|key| index.part(key)) {
+                if workflow.is_active {
+                    let ids = routes.active.entry(endpoint.clone()).or_default();
+                    ids.insert(id.clone());
+                } else {
+                    routes.stopped.insert(endpoint.clone());
+                }
+            }
+        }
+        routes.resolve_conflicts();
+        *self.routes.write().unwrap_or_else(PoisonError::into_inner) = routes;
+        Ok(())
+    }
+
+    /// Refreshes to a state at least as recent as the call. Callers that arrive meanwhile wait for
+    /// the next refresh.
+    async fn catch_up(&self, registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
+        let requested_at = Instant::now();
+        let mut last_refresh = self.caught_up.lock().await;
+        if last_refresh.is_some_and(|last_refresh| last_refresh >= requested_at) {
+            return Ok(());
+        }
+        // I9: limits the load that requests for unknown paths put on the leader.
+        if let Some(last_refresh) = *last_refresh {
+            sleep_until(last_refresh + CATCH_UP_INTERVAL).await;
+        }
+        let now = Instant::now();
+        wait_for_latest(registry).await?;
+        self.refresh(registry).await?;
+        *last_refresh = Some(now);
+        Ok(())
+    }
+
+    /// Keeps the routes in sync with the store until `stop` is cancelled.
+    pub(crate) async fn follow(
+        self: Arc<Self>,
+        registry: MetadataRegistry,
+        stop: CancellationToken,
+    ) {
+        let mut watch = registry.store().watch();
+        loop {
+            if let Err(error) = self.refresh(&registry).await {
+                tracing::warn!(%error, "cannot read workflow endpoints");
+            }
+            loop {
+                let events = tokio::select! {
+                    () = stop.cancelled() => return,
+                    events = watch.changed() => events,
+                    () = tokio::time::sleep(POLL_INTERVAL) => break,
+                };
+                let is_relevant = |event: &StoreEvent| match event {
+                    StoreEvent::Object { key, .. } => {
+                        matches!(key.kind, Kind::Workflow | Kind::Source | Kind::Sink)
+                    }
+                    StoreEvent::Lease { .. } => false,
+                    StoreEvent::Lagged => true,
+                };
+                if events.iter().any(is_relevant) {
+                    tokio::time::sleep(DEBOUNCE).await;
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// Waits until this node's replica of the store has applied everything that is committed.
+async fn wait_for_latest(registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
+    let any = ObjectKey::new(Kind::Setting, "");
+    registry.store().get(&any, ReadConsistency::Latest).await?;
+    Ok(())
+}

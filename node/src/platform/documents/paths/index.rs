@@ -1,0 +1,139 @@
+//! The endpoints of all stored sources and sinks, and the workflows that use them.
+
+use std::{
+    collections::{BTreeSet, HashMap, HashSet},
+    fmt,
+};
+
+use hermod_sdk::PushProtocol;
+use hermod_storage::{
+    Kind, ObjectKey, Revision,
+    registry::{self, ConnectorReferences, MetadataRegistry, RegistryEntity},
+};
+use serde_json::{Map, Value};
+
+use crate::platform::documents::catalog;
+
+/// An external endpoint of a workflow. At most one workflow holds it at a time.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum WorkflowEndpoint {
+    /// The path of a push source.
+    Path(PushProtocol, String),
+    /// A stream that a sink publishes to subscribers.
+    Stream(String),
+}
+
+impl fmt::Display for WorkflowEndpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Path(_, path) => write!(f, "path `{path}`"),
+            Self::Stream(name) => write!(f, "stream `{name}`"),
+        }
+    }
+}
+
+/// The index entry of a source or sink.
+pub(super) struct IndexedPart {
+    pub(super) endpoint: Option<WorkflowEndpoint>,
+    /// The member sinks that a sink writes through.
+    pub(super) members: BTreeSet<ObjectKey>,
+}
+
+impl IndexedPart {
+    pub(super) fn from_document(kind: Kind, document: &Map<String, Value>) -> Self {
+        if kind == Kind::Sink {
+            return Self {
+                endpoint: catalog::stream(document).map(WorkflowEndpoint::Stream),
+                members: registry::members_of(document),
+            };
+        }
+        let path = catalog::push_path(document);
+        Self {
+            endpoint: path.map(|(protocol, path)| WorkflowEndpoint::Path(protocol, path)),
+            members: BTreeSet::new(),
+        }
+    }
+}
+
+/// The index entry of a workflow: the sources and sinks that it references.
+pub(super) struct IndexedWorkflow {
+    pub(super) is_active: bool,
+    pub(super) keys: Vec<ObjectKey>,
+}
+
+impl IndexedWorkflow {
+    pub(super) fn from_document(document: &Map<String, Value>) -> Self {
+        Self {
+            is_active: document.get("active") == Some(&Value::Bool(true)),
+            keys: ConnectorReferences::of(document).keys(),
+        }
+    }
+
+    /// Returns the workflow's endpoints, each with the key of its source or sink.
+    pub(super) fn endpoints<'a>(
+        &'a self,
+        part: impl Fn(&ObjectKey) -> Option<&'a IndexedPart>,
+    ) -> Vec<(&'a ObjectKey, &'a WorkflowEndpoint)> {
+        let parts = self.keys.iter().filter_map(&part);
+        let keys = self.keys.iter().chain(parts.flat_map(|part| &part.members));
+        keys.filter_map(|key| Some((key, part(key)?.endpoint.as_ref()?)))
+            .collect()
+    }
+}
+
+/// An incremental index of endpoints. Each object is parsed once per revision.
+#[derive(Default)]
+pub(super) struct EndpointIndex {
+    revisions: HashMap<ObjectKey, Revision>,
+    parts: HashMap<ObjectKey, IndexedPart>,
+    pub(super) workflows: HashMap<String, IndexedWorkflow>,
+}
+
+impl EndpointIndex {
+    pub(super) fn part(&self, key: &ObjectKey) -> Option<&IndexedPart> {
+        self.parts.get(key)
+    }
+
+    /// Updates the index from this node's replica of the store.
+    pub(super) async fn refresh(
+        &mut self,
+        registry: &MetadataRegistry,
+    ) -> Result<(), registry::RegistryError> {
+        let mut present = HashSet::with_capacity(self.revisions.len());
+        // Read workflows first, so that all of their sources are visible afterward.
+        for kind in [Kind::Workflow, Kind::Source, Kind::Sink] {
+            for object in registry.all(kind).await? {
+                if self.revisions.get(&object.key) != Some(&object.version) {
+                    // Parsing many documents without yielding would starve the store's tasks.
+                    tokio::task::yield_now().await;
+                    // The worker reports corrupt objects; one must not hide the endpoints of the
+                    // others.
+                    let entity = RegistryEntity::read(&object);
+                    let document = entity.map(|entity| entity.document).unwrap_or_default();
+                    self.insert(&object.key, &document);
+                    self.revisions.insert(object.key.clone(), object.version);
+                }
+                present.insert(object.key);
+            }
+        }
+        let removed = self.revisions.extract_if(|key, _| !present.contains(key));
+        for (key, _) in removed {
+            if key.kind == Kind::Workflow {
+                self.workflows.remove(&*key.id);
+            } else {
+                self.parts.remove(&key);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn insert(&mut self, key: &ObjectKey, document: &Map<String, Value>) {
+        if key.kind == Kind::Workflow {
+            let workflow = IndexedWorkflow::from_document(document);
+            self.workflows.insert(key.id.to_string(), workflow);
+        } else {
+            let part = IndexedPart::from_document(key.kind, document);
+            self.parts.insert(key.clone(), part);
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Runs each workflow on the right node: the worker and its reconciliation loop, the workflow
+//! statuses and backlogs that it reports, and the checks and cleanup that sources need.
+
+pub(crate) mod backlogs;
+pub(crate) mod cluster_status;
+pub(crate) mod grpc_sources;
+pub(crate) mod source_resources;
+pub(crate) mod status;
+pub(crate) mod unassigned;
+pub(crate) mod worker;

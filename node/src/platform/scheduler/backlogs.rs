@@ -1,0 +1,86 @@
+//! Backlogs on the nodes' disks, as last reported by each node.
+
+use std::collections::HashSet;
+
+use hermod_api::platform::{PlatformError, PlatformErrorKind, StreamBacklog};
+use hermod_storage::{AuditEntryDraft, Kind, ObjectPrecondition, StoreTransaction};
+use serde_json::json;
+
+use super::worker::{ReportedDisk, lost_marker_key};
+use crate::platform::{
+    base::{error::from_registry_error, node_id::hex},
+    context::PlatformContext,
+};
+
+/// Lists the backlogs of all nodes.
+pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, PlatformError> {
+    let registry = core.registry();
+    let disks = registry
+        .all(Kind::Backlog)
+        .await
+        .map_err(|error| from_registry_error(&error))?;
+    let barred = registry
+        .all(Kind::Barred)
+        .await
+        .map_err(|error| from_registry_error(&error))?;
+    let barred: HashSet<_> = barred.into_iter().map(|object| object.key.id).collect();
+    let now_ms = core.store().now_ms();
+    let mut all = Vec::new();
+    for object in disks {
+        let Ok(disk) = serde_json::from_slice::<ReportedDisk>(&object.document) else {
+            continue;
+        };
+        for stream in disk.streams {
+            let lease = core.lease(&stream.workflow).await;
+            let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
+            let is_owner = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);
+            let key = lost_marker_key(&stream.workflow, &stream.stream);
+            all.push(StreamBacklog {
+                node: disk.name.clone(),
+                messages: Some(stream.end.saturating_sub(stream.cursor)),
+                reported_ms: Some(disk.reported_ms),
+                stranded: stream.set_aside || !is_owner,
+                barred: barred.contains(&key.id),
+                workflow: stream.workflow,
+                stream: stream.stream,
+            });
+        }
+    }
+    Ok(all)
+}
+
+/// Declares an orphaned backlog lost, so that nothing waits for it anymore.
+pub(crate) async fn declare_lost(
+    core: &PlatformContext,
+    workflow: &str,
+    stream: &str,
+    entry: AuditEntryDraft,
+) -> Result<(), PlatformError> {
+    let backlogs = all(core).await?;
+    let backlogs = backlogs
+        .iter()
+        .find(|backlog| backlog.workflow == workflow && backlog.stream == stream);
+    let Some(backlog) = backlogs else {
+        let message = "no node has reported this stream";
+        return Err(PlatformError::new(PlatformErrorKind::Missing, message));
+    };
+    if !backlog.stranded {
+        let message = format!(
+            "the stream is not lost: it is in use on node `{}`",
+            backlog.node
+        );
+        return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
+    }
+    let key = lost_marker_key(workflow, stream);
+    let document = json!({
+        "workflow": workflow, "stream": stream, "node": backlog.node,
+        "messages": backlog.messages, "barred_ms": core.store().now_ms(),
+    });
+    let transaction = StoreTransaction::new()
+        .put(key, ObjectPrecondition::Any, document.to_string())
+        .record(entry);
+    let result = core.registry().commit(transaction).await;
+    result
+        .map(drop)
+        .map_err(|error| from_registry_error(&error))
+}

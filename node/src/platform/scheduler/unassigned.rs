@@ -1,0 +1,348 @@
+//! Explains why an active workflow is not assigned to any worker, and how to fix that.
+
+use std::{collections::HashSet, fmt, time::Duration};
+
+use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_storage::{
+    Lease, Revision, StoreObject,
+    registry::{RegistryEntity, WorkerRecord},
+};
+use serde::Deserialize;
+use serde_json::{Map, json};
+
+use super::worker::has_saved_state;
+use crate::platform::{
+    base::{
+        assignment::{self, PinConflict, WorkerShard},
+        duration::CoarseDuration,
+        node_id::hex,
+        worker_record::{is_live, shard},
+    },
+    context::PlatformContext,
+};
+
+/// The reason a workflow is not running. The messages tell an on-call operator what is wrong and
+/// what to do.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum UnassignedReason {
+    #[error(
+        "no worker can acquire it because the metadata store is not accepting writes: {reason}"
+    )]
+    StoreUnavailable { reason: String },
+    #[error(
+        "no workers are registered; start a node with `--mode=worker`, or this one with `--mode=standalone`"
+    )]
+    NoWorker,
+    #[error("no worker is alive; `{worker}` {heard}: restart it or start another")]
+    NoneAlive {
+        worker: String,
+        heard: LastHeartbeat,
+    },
+    #[error(
+        "worker `{worker}` and all other live workers are draining; run \
+         `hermod worker resume {worker}` to let it accept workflows again"
+    )]
+    AllDraining { worker: String },
+    #[error(transparent)]
+    PinConflict(PinConflict),
+    #[error(
+        "it is pinned to worker `{worker}`, which has never registered; start a worker with \
+         `--worker-guid {worker}`, or change `worker_id`"
+    )]
+    PinUnknown { worker: String },
+    #[error(
+        "it is pinned to worker `{worker}`, which {heard}; restart that worker, or change `worker_id`"
+    )]
+    PinnedWorkerDown {
+        worker: String,
+        heard: LastHeartbeat,
+    },
+    #[error(
+        "it is pinned to worker `{worker}`, which is draining; run \
+         `hermod worker resume {worker}` to let it accept workflows again"
+    )]
+    PinnedWorkerDraining { worker: String },
+    #[error(
+        "its operator state exists only on worker `{worker}`, which {heard}; restart that \
+         worker, or discard the state by setting `worker_id` to another one"
+    )]
+    StateOwnerDown {
+        worker: String,
+        heard: LastHeartbeat,
+    },
+    #[error("it belongs to worker index {} of {}, and no live worker has that index; start one with \
+     `--worker-id {} --total-workers {}`", .0.id, .0.total, .0.id, .0.total)]
+    NoWorkerForShard(WorkerShard),
+    #[error("node `{node}` lost its lease; waiting for worker `{worker}` to take over")]
+    LeaseLost { node: String, worker: String },
+    #[error("waiting for worker `{worker}` to start it")]
+    AwaitingWorker { worker: String },
+    #[error(
+        "it is assigned to a node, but its source or a sink has not answered yet; retrying until it does"
+    )]
+    AwaitingConnectors,
+}
+
+/// Time since a worker's last heartbeat; `None` if it shut down cleanly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct LastHeartbeat(Option<CoarseDuration>);
+
+impl fmt::Display for LastHeartbeat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            None => f.write_str("is stopped"),
+            Some(ago) => write!(f, "was last heard of {ago} ago"),
+        }
+    }
+}
+
+/// A snapshot of the workers that could run a workflow.
+pub(crate) struct WorkerPool {
+    workers: Vec<WorkerRecord>,
+    now_ms: u64,
+    ttl: Duration,
+    store_problem: Option<String>,
+}
+
+impl WorkerPool {
+    pub(crate) async fn read(core: &PlatformContext) -> Self {
+        let workers = core.registry().workers().await.unwrap_or_default();
+        let health = core.store().health();
+        Self {
+            workers: workers.into_iter().map(|(_, worker)| worker).collect(),
+            now_ms: core.store().now_ms(),
+            ttl: core.ttl,
+            store_problem: health.reason.filter(|_| !health.writable),
+        }
+    }
+
+    /// Returns whether the node that reported a status is still a live worker.
+    fn is_node_live(&self, node: Option<&str>) -> bool {
+        let live = self
+            .workers
+            .iter()
+            .filter(|candidate| self.is_live(candidate));
+        live.into_iter().any(|worker| Some(&*worker.name) == node)
+    }
+
+    fn is_live(&self, worker: &WorkerRecord) -> bool {
+        is_live(worker, self.now_ms, self.ttl)
+    }
+
+    fn last_heartbeat(&self, worker: &WorkerRecord) -> LastHeartbeat {
+        let ago = |seen| CoarseDuration::between(seen, self.now_ms);
+        LastHeartbeat(worker.seen_ms.map(ago))
+    }
+
+    /// Returns whether a worker is alive but has been told to drain.
+    fn is_draining(&self, worker: &WorkerRecord) -> bool {
+        let LastHeartbeat(ago) = self.last_heartbeat(worker);
+        worker.draining && ago.is_some_and(|CoarseDuration(ago)| ago < self.ttl)
+    }
+
+    /// Returns a reason that applies to all workflows, if there is one.
+    fn global_reason(&self) -> Option<UnassignedReason> {
+        if let Some(reason) = &self.store_problem {
+            let reason = reason.clone();
+            return Some(UnassignedReason::StoreUnavailable { reason });
+        }
+        if self.workers.iter().any(|worker| self.is_live(worker)) {
+            return None;
+        }
+        let worker = |worker: &WorkerRecord| worker.id.clone();
+        if let Some(draining) = self
+            .workers
+            .iter()
+            .find(|candidate| self.is_draining(candidate))
+        {
+            return Some(UnassignedReason::AllDraining {
+                worker: worker(draining),
+            });
+        }
+        let last = self.workers.iter().max_by_key(|worker| worker.seen_ms);
+        Some(last.map_or(UnassignedReason::NoWorker, |last| {
+            UnassignedReason::NoneAlive {
+                worker: worker(last),
+                heard: self.last_heartbeat(last),
+            }
+        }))
+    }
+
+    /// Returns why a pinned workflow is unassigned.
+    fn pinned_reason(&self, worker: String) -> UnassignedReason {
+        let Some(found) = self.workers.iter().find(|candidate| candidate.id == worker) else {
+            return UnassignedReason::PinUnknown { worker };
+        };
+        if self.is_live(found) {
+            return UnassignedReason::AwaitingWorker { worker };
+        }
+        if self.is_draining(found) {
+            return UnassignedReason::PinnedWorkerDraining { worker };
+        }
+        UnassignedReason::PinnedWorkerDown {
+            worker,
+            heard: self.last_heartbeat(found),
+        }
+    }
+
+    /// Returns why a workflow whose operator state is local to one node is unassigned.
+    fn local_state_reason(&self, node: u64) -> UnassignedReason {
+        let node = hex(node);
+        let mut workers = self.workers.iter();
+        let Some(found) = workers.find(|candidate| candidate.node.as_deref() == Some(&*node))
+        else {
+            let (worker, heard) = (node, LastHeartbeat(None));
+            return UnassignedReason::StateOwnerDown { worker, heard };
+        };
+        let worker = found.id.clone();
+        if self.is_live(found) {
+            return UnassignedReason::AwaitingWorker { worker };
+        }
+        if self.is_draining(found) {
+            return UnassignedReason::PinnedWorkerDraining { worker };
+        }
+        let heard = self.last_heartbeat(found);
+        UnassignedReason::StateOwnerDown { worker, heard }
+    }
+
+    /// Returns why a workflow is unassigned.
+    fn unassigned_reason(
+        &self,
+        workflow: &str,
+        pin: Result<Option<String>, PinConflict>,
+        (lease, has_local_state): (Option<&Lease>, bool),
+    ) -> UnassignedReason {
+        match pin {
+            Err(conflict) => return UnassignedReason::PinConflict(conflict),
+            Ok(Some(worker)) => return self.pinned_reason(worker),
+            Ok(None) => {}
+        }
+        if let Some(last_lease) = lease.filter(|_| has_local_state) {
+            return self.local_state_reason(last_lease.node);
+        }
+        let live: Vec<_> = self
+            .workers
+            .iter()
+            .filter(|candidate| self.is_live(candidate))
+            .collect();
+        let shares = live
+            .iter()
+            .filter_map(|worker| Some((worker, shard(worker)?)));
+        let shares: Vec<_> = shares.collect();
+        let by_shard = shares.iter().find(|(_, share)| share.contains(workflow));
+        let ids: Vec<_> = live.iter().map(|worker| worker.id.clone()).collect();
+        let by_hash = assignment::assign(workflow, &ids, &HashSet::new(), None);
+        // A statically sharded worker takes nothing outside its shard.
+        let by_hash = by_hash.filter(|id| shares.iter().all(|(worker, _)| worker.id != *id));
+        let next = by_shard.map(|(worker, _)| &*worker.id).or(by_hash);
+        let Some(worker) = next.map(str::to_owned) else {
+            let total = shares.first().map_or(1, |(_, share)| share.total);
+            return UnassignedReason::NoWorkerForShard(WorkerShard::for_workflow(workflow, total));
+        };
+        let previous = lease.filter(|lease| lease.owner.is_some());
+        let previous = previous.and_then(|lease| {
+            let id = hex(lease.node);
+            self.workers
+                .iter()
+                .find(|candidate| candidate.node.as_deref() == Some(&*id))
+        });
+        match previous {
+            Some(previous) => UnassignedReason::LeaseLost {
+                node: previous.name.clone(),
+                worker,
+            },
+            None => UnassignedReason::AwaitingWorker { worker },
+        }
+    }
+}
+
+/// A workflow's status as reported by its owner.
+pub(crate) struct StoredWorkflowStatus {
+    pub(crate) status: ExtendedWorkflowStatus,
+    /// The workflow revision that the status refers to.
+    revision: Option<Revision>,
+}
+
+impl StoredWorkflowStatus {
+    /// Parses a stored status.
+    pub(crate) fn read(object: &StoreObject) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct StatusRevision {
+            revision: Option<u64>,
+        }
+        let mut status: ExtendedWorkflowStatus = serde_json::from_slice(&object.document).ok()?;
+        status.at_ms = object.changed_ms;
+        let fields: Option<StatusRevision> = match status.state {
+            WorkflowState::Completed => serde_json::from_slice(&object.document).ok(),
+            _ => None,
+        };
+        Some(Self {
+            status,
+            revision: fields.and_then(|fields| fields.revision).map(Revision),
+        })
+    }
+}
+
+impl From<ExtendedWorkflowStatus> for StoredWorkflowStatus {
+    fn from(status: ExtendedWorkflowStatus) -> Self {
+        Self {
+            status,
+            revision: None,
+        }
+    }
+}
+
+/// Returns a waiting status, with the reason, for an unowned workflow that should be running.
+pub(crate) async fn waiting_status(
+    core: &PlatformContext,
+    pool: &WorkerPool,
+    object: &StoreObject,
+    reported: Option<&StoredWorkflowStatus>,
+) -> Option<ExtendedWorkflowStatus> {
+    #[derive(Deserialize)]
+    struct ActiveFlag {
+        #[serde(default)]
+        active: bool,
+    }
+    let desired: ActiveFlag = serde_json::from_slice(&object.document).ok()?;
+    let has_ended = |report: &StoredWorkflowStatus| match report.status.state {
+        WorkflowState::Completed => report.revision == Some(object.version),
+        // The node that reported the failure retries it.
+        WorkflowState::Failed => pool.is_node_live(report.status.node.as_deref()),
+        _ => false,
+    };
+    if !desired.active || reported.is_some_and(has_ended) {
+        return None;
+    }
+    let id = &*object.key.id;
+    let reason = if let Some(reason) = pool.global_reason() {
+        reason
+    } else {
+        let document = serde_json::from_slice(&object.document).unwrap_or_default();
+        let has_local_state = hermod_engine::has_local_state(&document)
+            && !has_saved_state(core, id, &document).await;
+        let lease = core.lease(id).await;
+        let pin = pin(core, object).await;
+        pool.unassigned_reason(id, pin, (lease.as_ref(), has_local_state))
+    };
+    let mut status = super::status::new(id, WorkflowState::Waiting, pool.now_ms);
+    if let Some(StoredWorkflowStatus { status: last, .. }) = reported {
+        // The last reported backlog and blocking errors still apply.
+        status.buffered = last.buffered;
+        status.next = last.next;
+        status.dead_letters = last.dead_letters;
+        status.source.clone_from(&last.source);
+        status.sinks.clone_from(&last.sinks);
+    }
+    status.reason = Some(reason.to_string());
+    Some(status)
+}
+
+/// Returns the worker that a workflow is pinned to, directly or through its source or sinks.
+async fn pin(core: &PlatformContext, object: &StoreObject) -> Result<Option<String>, PinConflict> {
+    let workflow =
+        RegistryEntity::read(object).map_or_else(|_| Map::new(), |entity| entity.document);
+    let bundle = core.registry().bundle_of(&workflow).await;
+    // An unreadable document pins nothing.
+    assignment::bundle_pin(&bundle.unwrap_or_else(|_| json!({"workflow": workflow})))
+}

@@ -1,0 +1,552 @@
+//! The worker: reconciles the workflows running on this node with the desired state.
+//!
+//! A workflow's lifecycle: assigned (pinned, statically sharded, or by rendezvous hashing over the
+//! live workers) → acquire the lease, possibly an expired one → start the engine → renew the lease
+//! → abort if the lease is lost, or drain and release it on a change or a stop.
+
+mod claim;
+mod desired;
+mod limiter;
+mod orphans;
+mod positions;
+mod presentation;
+mod report;
+mod start;
+mod state;
+
+use std::{
+    collections::{HashMap, HashSet},
+    future::Future,
+    sync::Arc,
+    time::Duration,
+};
+
+use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_engine::{TaskGroup, WorkflowOutcome};
+use hermod_storage::{Kind, StoreEvent, StoreWatch, registry::AuditAction};
+use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
+use tokio::{
+    sync::mpsc,
+    task::{Id, JoinError, JoinSet},
+    time::Instant,
+};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    node::{ServerBackend, WorkerMetrics},
+    platform::{
+        context::{PlatformContext, workflow_lease_name},
+        documents::paths::EndpointDirectory,
+    },
+};
+use desired::{DesiredStateReader, DesiredWorkflow};
+use limiter::LifecycleLimiter;
+use report::{InactiveStatus, WorkerReporter};
+use state::{
+    FailedWorkflow, OwnedWorkflow, WorkerTaskOutcome, WorkflowExit, any_lost, final_status,
+};
+
+pub(crate) use claim::WorkerIdClaim;
+pub(crate) use orphans::lost_marker_key;
+pub(crate) use positions::has_saved_state;
+pub(crate) use report::ReportedDisk;
+
+/// Interval between reconciliations when no change is signaled.
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Maximum time to deliver in-flight messages when a workflow is changed, stopped or moved to
+/// another node. The rest stays in the buffer, or in a source that can be re-read.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Initial and maximum backoff before restarting a failed workflow.
+const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_mins(5));
+
+/// Delay for coalescing several store changes.
+const DEBOUNCE: Duration = Duration::from_millis(20);
+
+/// Pause after a reconciliation, as a multiple of its duration and a cap. Without it, a worker
+/// starting very many workflows would do nothing but reconcile.
+const COOLDOWN: (u32, Duration) = (4, Duration::from_secs(1));
+
+/// Lets other components query the worker.
+#[derive(Clone)]
+pub(crate) struct WorkerHandle {
+    reporter: Arc<WorkerReporter>,
+}
+
+impl WorkerHandle {
+    /// Returns the statuses of this node's workflows.
+    pub(crate) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
+        self.reporter.statuses()
+    }
+
+    /// Returns the status of one workflow, including step and edge counters.
+    pub(crate) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
+        self.reporter.status(workflow)
+    }
+
+    /// Returns the workflows that cannot run on this node, with the reasons.
+    pub(crate) fn failing(&self) -> Vec<(String, String)> {
+        self.reporter.failing()
+    }
+}
+
+/// The worker of this process.
+pub(crate) struct WorkflowWorker {
+    core: Arc<PlatformContext>,
+    view: Arc<ServerBackend>,
+    reporter: Arc<WorkerReporter>,
+    desired: DesiredStateReader,
+    running: HashMap<String, OwnedWorkflow>,
+    failed: HashMap<String, FailedWorkflow>,
+    busy: HashSet<String>,
+    work: JoinSet<WorkerTaskOutcome>,
+    /// The workflow that each task in `work` operates on.
+    task_workflows: HashMap<Id, String>,
+    ended: (mpsc::Sender<WorkflowExit>, mpsc::Receiver<WorkflowExit>),
+    orphans: orphans::OrphanDrainer,
+    limiter: LifecycleLimiter,
+    durations: HistogramVec,
+    errors: IntCounterVec,
+    failures: IntGaugeVec,
+}
+
+impl WorkflowWorker {
+    pub(crate) fn new(
+        core: Arc<PlatformContext>,
+        view: Arc<ServerBackend>,
+        paths: Arc<EndpointDirectory>,
+        metrics: &WorkerMetrics,
+    ) -> Self {
+        let reporter = Arc::new(WorkerReporter::new(core.clone()));
+        Self {
+            desired: DesiredStateReader::new(core.clone(), paths),
+            orphans: orphans::OrphanDrainer::new(core.clone()),
+            limiter: LifecycleLimiter::new(),
+            view,
+            reporter,
+            running: HashMap::new(),
+            failed: HashMap::new(),
+            busy: HashSet::new(),
+            work: JoinSet::new(),
+            task_workflows: HashMap::new(),
+            // Each workflow ends once per run; the capacity allows all of them to end at once.
+            ended: mpsc::channel(1024),
+            durations: metrics.durations(),
+            errors: metrics.errors(),
+            failures: metrics.failed(),
+            core,
+        }
+    }
+
+    pub(crate) fn handle(&self) -> WorkerHandle {
+        WorkerHandle {
+            reporter: self.reporter.clone(),
+        }
+    }
+
+    /// Runs until `stop` is cancelled, then drains all workflows and releases their leases.
+    pub(crate) async fn run(
+        mut self,
+        mut claim: WorkerIdClaim,
+        stop: CancellationToken,
+        tasks: TaskGroup,
+    ) {
+        let reporting = CancellationToken::new();
+        tasks.spawn("reports", self.reporter.clone().run(reporting.clone()));
+        let mut watch = self.core.store().watch();
+        while !stop.is_cancelled() {
+            let started = Instant::now();
+            self.reconcile(&mut claim).await;
+            let resume_at = Instant::now() + (started.elapsed() * COOLDOWN.0).min(COOLDOWN.1);
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = changed(&mut watch) => tokio::time::sleep(DEBOUNCE).await,
+                () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
+                Some(outcome) = self.work.join_next_with_id() => self.on_task_done(outcome),
+                Some((id, epoch, ended)) = self.ended.1.recv() => self.on_end(id, epoch, ended),
+                () = any_lost(&self.running) => {}
+            }
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = tokio::time::sleep_until(resume_at) => {}
+            }
+            self.drain_queues();
+        }
+        self.stop().await;
+        claim.release(&self.core).await;
+        reporting.cancel();
+    }
+
+    /// Processes all pending task results and workflow exits.
+    fn drain_queues(&mut self) {
+        while let Some(outcome) = self.work.try_join_next_with_id() {
+            self.on_task_done(outcome);
+        }
+        while let Ok((id, epoch, ended)) = self.ended.1.try_recv() {
+            self.on_end(id, epoch, ended);
+        }
+    }
+
+    /// Compares the running workflows with the desired state, and starts the necessary actions.
+    async fn reconcile(&mut self, claim: &mut WorkerIdClaim) {
+        let timer = self
+            .durations
+            .with_label_values(&[&*self.core.guid])
+            .start_timer();
+        self.abort_lost();
+        let desired = match claim.is_held(&self.core).await {
+            // While the store is unreachable, assume that the ID is still ours; lease expiry
+            // decides otherwise.
+            Ok(true) | Err(_) => self.desired.load().await,
+            Ok(false) => Ok(HashMap::new()),
+        };
+        match desired {
+            Ok(desired) => {
+                self.stop_undesired(&desired);
+                self.drain_requested(&desired);
+                self.start_desired(desired);
+                self.orphans.tick(&self.active_ids()).await;
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot read the desired workflows");
+                self.errors.with_label_values(&[&*self.core.guid]).inc();
+            }
+        }
+        self.view.set_failures(self.failed.len());
+        let failures = self.failures.with_label_values(&[&*self.core.guid]);
+        failures.set(self.failed.len() as i64);
+        timer.observe_duration();
+    }
+
+    fn active_ids(&self) -> HashSet<String> {
+        self.running.keys().chain(&self.busy).cloned().collect()
+    }
+
+    /// I5: aborts workflows that lost their lease immediately, because another node may already run
+    /// them.
+    fn abort_lost(&mut self) {
+        let lost: Vec<_> = self
+            .running
+            .iter()
+            .filter(|(_, running)| running.lost.is_cancelled())
+            .map(|(id, _)| id.clone())
+            .collect();
+        for id in lost {
+            let Some(running) = self.running.remove(&id) else {
+                continue;
+            };
+            tracing::error!(
+                workflow = id,
+                epoch = running.epoch,
+                "lease lost; aborting workflow on this node"
+            );
+            running.workflow.abort();
+            self.view.remove(&running.workflow);
+            self.reporter.forget(&id);
+            let engine = self.core.engine.clone();
+            self.spawn_task(id.clone(), async move {
+                running.workflow.ended().await;
+                engine.forget(&id);
+                WorkerTaskOutcome::Stopped(id)
+            });
+        }
+    }
+
+    /// Spawns a task for a workflow. Reconciliation skips the workflow until the task finishes.
+    fn spawn_task(
+        &mut self,
+        id: String,
+        task: impl Future<Output = WorkerTaskOutcome> + Send + 'static,
+    ) {
+        self.busy.insert(id.clone());
+        let task = self.work.spawn(task);
+        self.task_workflows.insert(task.id(), id);
+    }
+
+    fn stop_undesired(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
+        let unwanted: Vec<_> = self
+            .running
+            .iter()
+            .filter(|(id, running)| {
+                !self.busy.contains(*id)
+                    && desired.get(*id).is_none_or(|desired| {
+                        !running.desired.is_same(desired)
+                            || (running.is_draining && !desired.drains)
+                    })
+            })
+            .map(|(id, _)| id.clone())
+            .collect();
+        for id in unwanted {
+            if let Some(running) = self.running.remove(&id) {
+                let why = match desired.get(&id) {
+                    Some(_) => "it was changed",
+                    None if self.desired.exists(&id) => {
+                        "it is inactive or assigned to another worker"
+                    }
+                    None => "it was removed",
+                };
+                tracing::info!(workflow = id, why, "workflow is stopped on this node");
+                let timeout = HANDOVER_TIMEOUT.min(self.core.drain_timeout);
+                self.begin_stop(id, running, timeout);
+            }
+        }
+        // A workflow saved without functional changes keeps running under its new revision.
+        for (id, running) in &mut self.running {
+            if let Some(desired) = desired.get(id)
+                && desired.revision != running.desired.revision
+            {
+                running.desired = desired.clone();
+                self.reporter.set_running(id, desired.revision);
+            }
+        }
+        // Retry changed workflows immediately, and stop reporting those assigned elsewhere.
+        let reporter = &self.reporter;
+        self.failed.retain(|id, failed| {
+            let is_same = |desired: &DesiredWorkflow| failed.desired.is_same(desired);
+            let keep = desired.get(id).is_some_and(is_same);
+            if !keep {
+                reporter.forget(id);
+            }
+            keep
+        });
+    }
+
+    /// Starts draining the workflows that are marked to stop once their backlog is delivered.
+    fn drain_requested(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
+        for (id, running) in &mut self.running {
+            if desired.get(id).is_some_and(|desired| desired.drains) {
+                running.drain(&self.core);
+            }
+        }
+    }
+
+    fn begin_stop(&mut self, id: String, running: OwnedWorkflow, timeout: Duration) {
+        let (core, view, reporter) = (self.core.clone(), self.view.clone(), self.reporter.clone());
+        let limiter = self.limiter.clone();
+        self.spawn_task(id.clone(), async move {
+            let drained = running.workflow.drain(timeout).await;
+            if drained.undelivered > 0 {
+                let undelivered = drained.undelivered;
+                tracing::warn!(
+                    workflow = id,
+                    undelivered,
+                    "not everything was delivered in time; the remaining messages are kept"
+                );
+            }
+            view.remove(&running.workflow);
+            let inactive = InactiveStatus {
+                state: WorkflowState::Stopped,
+                reason: None,
+                revision: running.desired.revision,
+                epoch: running.epoch,
+                last: Some(final_status(&core, &running.workflow)),
+            };
+            let _permit = limiter.lease().await;
+            reporter.report_end(&id, inactive).await;
+            core.leases.release(&workflow_lease_name(&id)).await;
+            core.engine.forget(&id);
+            WorkerTaskOutcome::Stopped(id)
+        });
+    }
+
+    fn start_desired(&mut self, desired: HashMap<String, DesiredWorkflow>) {
+        for (id, desired) in desired {
+            let is_backing_off = self
+                .failed
+                .get(&id)
+                .is_some_and(|failed| Instant::now() < failed.retry_at);
+            if is_backing_off || self.busy.contains(&id) || self.running.contains_key(&id) {
+                continue;
+            }
+            if desired.is_held_elsewhere(&self.core.owner, self.core.store().now_ms()) {
+                continue;
+            }
+            if let Some(reason) = desired.problem.clone() {
+                self.on_start_failed(&id, desired, reason);
+                continue;
+            }
+            let start = start::WorkflowStarter {
+                core: self.core.clone(),
+                reporter: self.reporter.clone(),
+                view: self.view.clone(),
+                ended: self.ended.0.clone(),
+                limiter: self.limiter.clone(),
+            };
+            self.spawn_task(id.clone(), async move {
+                let (core, server) = (&start.core, &start.view);
+                match super::grpc_sources::check(core, server, &id, desired.document()).await {
+                    Ok(()) => start.run(id, desired).await,
+                    Err(reason) => WorkerTaskOutcome::NotStarted(id, desired, reason),
+                }
+            });
+        }
+    }
+
+    fn on_task_done(&mut self, outcome: Result<(Id, WorkerTaskOutcome), JoinError>) {
+        let outcome = match outcome {
+            Ok((task, outcome)) => {
+                self.task_workflows.remove(&task);
+                outcome
+            }
+            Err(error) => {
+                // The workflow is not skipped forever: the next reconciliation picks it up again.
+                let id = self.task_workflows.remove(&error.id()).unwrap_or_default();
+                tracing::error!(workflow = id, %error, "worker task failed");
+                self.busy.remove(&id);
+                return;
+            }
+        };
+        match outcome {
+            WorkerTaskOutcome::Started(id, running) => {
+                self.busy.remove(&id);
+                self.failed.remove(&id);
+                self.reporter.set_running(&id, running.desired.revision);
+                self.running.insert(id, *running);
+            }
+            WorkerTaskOutcome::LeaseUnavailable(id) | WorkerTaskOutcome::Stopped(id) => {
+                self.busy.remove(&id);
+            }
+            WorkerTaskOutcome::NotStarted(id, desired, reason) => {
+                self.busy.remove(&id);
+                self.on_start_failed(&id, desired, reason);
+            }
+        }
+    }
+
+    fn on_start_failed(&mut self, id: &str, desired: DesiredWorkflow, reason: String) {
+        self.errors.with_label_values(&[&*self.core.guid]).inc();
+        let (code, revision) = (
+            hermod_api::ErrorCode::WorkflowStart.text(),
+            desired.revision,
+        );
+        let again_in = self.schedule_restart(id, desired);
+        tracing::error!(
+            code,
+            workflow = id,
+            reason,
+            again_in_s = again_in.as_secs(),
+            "cannot start workflow"
+        );
+        let inactive = InactiveStatus {
+            state: WorkflowState::Failed,
+            reason: Some(reason),
+            revision,
+            epoch: 0,
+            last: None,
+        };
+        self.reporter.set_inactive(id, inactive);
+    }
+
+    /// Schedules a failed workflow's restart with exponential backoff, and returns the delay.
+    fn schedule_restart(&mut self, id: &str, desired: DesiredWorkflow) -> Duration {
+        let attempts = self.failed.get(id).map_or(0, |failed| failed.attempts) + 1;
+        let factor = 1 << (attempts - 1).min(10);
+        let wait = RESTART_BACKOFF
+            .0
+            .saturating_mul(factor)
+            .min(RESTART_BACKOFF.1);
+        let failed = FailedWorkflow {
+            desired,
+            attempts,
+            retry_at: Instant::now() + wait,
+        };
+        self.failed.insert(id.to_owned(), failed);
+        wait
+    }
+
+    /// Handles a workflow that ended on its own.
+    fn on_end(&mut self, id: String, epoch: u64, ended: WorkflowOutcome) {
+        // A stopped workflow is no longer tracked, and one that lost its lease is handled
+        // separately.
+        let is_superseded =
+            |running: &OwnedWorkflow| running.epoch != epoch || running.lost.is_cancelled();
+        if self.running.get(&id).is_none_or(is_superseded) {
+            return;
+        }
+        let Some(running) = self.running.remove(&id) else {
+            return;
+        };
+        self.view.remove(&running.workflow);
+        let (revision, drains) = (running.desired.revision, running.is_draining);
+        let (state, reason) = match ended {
+            WorkflowOutcome::Completed => (WorkflowState::Completed, None),
+            WorkflowOutcome::Stopped => (WorkflowState::Stopped, None),
+            WorkflowOutcome::Failed { error } => (WorkflowState::Failed, Some(error)),
+        };
+        let has_failed = state == WorkflowState::Failed;
+        if has_failed {
+            let code = hermod_api::ErrorCode::WorkflowFailed.text();
+            let again_in = self.schedule_restart(&id, running.desired);
+            tracing::error!(
+                code,
+                workflow = id,
+                reason,
+                again_in_s = again_in.as_secs(),
+                "workflow failed"
+            );
+        } else {
+            tracing::info!(workflow = id, "workflow has come to its end");
+        }
+        let inactive = InactiveStatus {
+            state,
+            reason,
+            revision,
+            epoch,
+            last: Some(final_status(&self.core, &running.workflow)),
+        };
+        self.desired.record_end(&id, &inactive);
+        if has_failed {
+            // Shown until the workflow is retried.
+            self.reporter.set_inactive(&id, inactive.clone());
+        }
+        let (core, reporter) = (self.core.clone(), self.reporter.clone());
+        self.spawn_task(id.clone(), async move {
+            if !has_failed {
+                reporter.report_end(&id, inactive).await;
+            }
+            if drains && !has_failed {
+                let audit = AuditAction::of_node("workflow.drained");
+                if let Err(error) = core.registry().end_drain(&id, &audit).await {
+                    // The workflow is restarted, finds nothing to deliver, and reports completion
+                    // again.
+                    tracing::warn!(workflow = id, %error, "cannot record the completed drain in the store");
+                }
+            }
+            core.leases.release(&workflow_lease_name(&id)).await;
+            core.engine.forget(&id);
+            WorkerTaskOutcome::Stopped(id)
+        });
+    }
+
+    /// Drains all workflows and releases their leases.
+    async fn stop(&mut self) {
+        self.reporter.leave();
+        let running_workflows: Vec<_> = self.running.drain().collect();
+        for (id, running) in running_workflows {
+            let timeout = self.core.drain_timeout;
+            self.begin_stop(id, running, timeout);
+        }
+        while let Some(outcome) = self.work.join_next_with_id().await {
+            if let Ok((_, WorkerTaskOutcome::Started(id, running))) = outcome {
+                let timeout = self.core.drain_timeout;
+                self.begin_stop(id, *running, timeout);
+            } else {
+                self.on_task_done(outcome);
+            }
+        }
+        self.orphans.stop().await;
+    }
+}
+
+/// Waits for a change that affects workflow assignment. Status reports from other workers do not.
+async fn changed(watch: &mut StoreWatch) {
+    let affects_assignment = |event: &StoreEvent| match event {
+        StoreEvent::Object { key, .. } => matches!(
+            key.kind,
+            Kind::Workflow | Kind::Source | Kind::Sink | Kind::Worker
+        ),
+        StoreEvent::Lease { .. } | StoreEvent::Lagged => true,
+    };
+    while !watch.changed().await.iter().any(affects_assignment) {}
+}

@@ -1,0 +1,170 @@
+//! Ensures that only one node uses each worker ID. Two nodes would each treat the other's workflows
+//! as their own.
+
+use std::time::Duration;
+
+use hermod_api::ErrorCode;
+use hermod_storage::{Kind, ReadConsistency, StoreError, StoreErrorKind, registry};
+use serde_json::Value;
+
+use crate::{
+    error::CommandError,
+    platform::{
+        base::{
+            duration::CoarseDuration,
+            worker_record::{SEEN, SINCE},
+        },
+        context::PlatformContext,
+        metadata::leases::AcquiredLease,
+    },
+};
+
+/// Interval between checks of whether the current holder of the ID is alive.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Hint for a node whose worker ID is already in use.
+const HINT: &str = "start this node with a unique `--worker-guid`, or stop the other one; a crashed node's claim \
+ expires after `--lease-ttl`";
+
+/// This process's claim on its worker ID.
+pub(crate) struct WorkerIdClaim {
+    lease: AcquiredLease,
+    /// Whether another node has taken the ID, which has already been logged.
+    lost: bool,
+}
+
+/// The node that uses a worker ID, according to the store.
+#[derive(Clone)]
+struct WorkerIdHolder {
+    name: String,
+    since_ms: Option<u64>,
+    /// The last heartbeat and the lease expiry. They advance as long as the node is alive.
+    liveness: [u64; 2],
+}
+
+impl WorkerIdHolder {
+    fn has_advanced_since(&self, first: &Self) -> bool {
+        let mut liveness = first.liveness.iter().zip(self.liveness);
+        liveness.any(|(before, now)| now > *before)
+    }
+}
+
+/// Ignores errors from an unreachable store, so that the caller retries.
+fn ignore_unavailable(error: StoreError) -> Result<(), CommandError> {
+    match error.kind() {
+        StoreErrorKind::Unavailable | StoreErrorKind::Unknown => Ok(()),
+        _ => Err(CommandError::new(ErrorCode::Store, error)),
+    }
+}
+
+/// Returns the name of the lease on a worker ID.
+fn worker_lease(worker: &str) -> String {
+    format!("worker/{worker}")
+}
+
+impl WorkerIdClaim {
+    /// Claims this node's worker ID. A restarted node gets it immediately. If another node used it
+    /// recently, waits to see whether that node is alive.
+    ///
+    /// # Errors
+    /// Fails if another live node uses the ID.
+    pub(crate) async fn acquire(core: &PlatformContext) -> Result<Self, CommandError> {
+        let mut first: Option<WorkerIdHolder> = None;
+        loop {
+            match find_holder(core).await {
+                Ok(None) => match core.leases.acquire(&worker_lease(&core.guid)).await {
+                    Ok(Some(lease)) => return Ok(Self { lease, lost: false }),
+                    // Another node won the race; the next iteration sees it.
+                    Ok(None) => {}
+                    Err(error) => ignore_unavailable(error)?,
+                },
+                Ok(Some(holder)) => {
+                    let first = first.get_or_insert_with(|| {
+                        let (worker, node) = (&core.guid, &holder.name);
+                        tracing::info!(
+                            worker,
+                            node,
+                            "another node recently used this worker ID; waiting to see whether \
+                             it is still alive"
+                        );
+                        holder.clone()
+                    });
+                    if holder.has_advanced_since(first) {
+                        return Err(id_in_use_error(core, &holder));
+                    }
+                }
+                Err(registry::RegistryError::Store(error)) => ignore_unavailable(error)?,
+                Err(error) => return Err(CommandError::new(ErrorCode::Store, error)),
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns whether this process still holds the ID. Reacquires it if it was lost while the
+    /// store was unreachable.
+    pub(super) async fn is_held(&mut self, core: &PlatformContext) -> Result<bool, StoreError> {
+        if !self.lease.lost.is_cancelled() {
+            return Ok(true);
+        }
+        match core.leases.acquire(&worker_lease(&core.guid)).await? {
+            Some(lease) => *self = Self { lease, lost: false },
+            None if self.lost => return Ok(false),
+            None => {
+                self.lost = true;
+                tracing::error!(
+                    worker = core.guid,
+                    "another node is using this worker ID, so this node runs no workflows until \
+                     it stops; {HINT}"
+                );
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Releases the ID, so that another node can claim it immediately.
+    pub(super) async fn release(&self, core: &PlatformContext) {
+        core.leases.release(&worker_lease(&core.guid)).await;
+    }
+}
+
+/// Returns another node that may be alive and using this worker ID.
+async fn find_holder(
+    core: &PlatformContext,
+) -> Result<Option<WorkerIdHolder>, registry::RegistryError> {
+    let now_ms = core.store().now_ms();
+    let name = worker_lease(&core.guid);
+    let lease = core.store().lease(&name, ReadConsistency::Latest).await?;
+    let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
+    let owner = owner.filter(|owner| owner.node != core.owner.node);
+    let until_ms = lease.as_ref().filter(|_| owner.is_some());
+    let until_ms = until_ms.map_or(0, |lease| lease.until_ms);
+    // Older versions take no lease on the ID, and only send heartbeats.
+    let worker = core.registry().latest(Kind::Worker, &core.guid).await?;
+    let number = |name: &str| worker.as_ref()?.document.get(name).and_then(Value::as_u64);
+    let other = worker.as_ref().and_then(|worker| worker.text("node"));
+    let is_other = other.is_some_and(|node| node != core.node_hex());
+    let seen_ms =
+        number(SEEN).filter(|seen| is_other && now_ms < seen + core.ttl.as_millis() as u64);
+    if owner.is_none() && seen_ms.is_none() {
+        return Ok(None);
+    }
+    let name = worker.as_ref().and_then(|worker| worker.text("name"));
+    Ok(Some(WorkerIdHolder {
+        name: name.filter(|_| is_other).unwrap_or("?").to_owned(),
+        since_ms: number(SINCE).filter(|_| is_other),
+        liveness: [seen_ms.unwrap_or(0), until_ms],
+    }))
+}
+
+fn id_in_use_error(core: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
+    let since = holder
+        .since_ms
+        .map(|since| CoarseDuration::between(since, core.store().now_ms()));
+    let since = since.map_or_else(String::new, |span| format!(" for {span}"));
+    let message = format!(
+        "worker ID `{}` is in use: node `{}` is alive and has been using it{since}",
+        core.guid, holder.name
+    );
+    CommandError::new(ErrorCode::Configuration, message).with_hint(HINT)
+}

@@ -1,0 +1,408 @@
+//! Computes this worker's desired state from the store: the workflows it should run.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    sync::Arc,
+};
+
+use hermod_api::platform::WorkflowState;
+use hermod_storage::{
+    Kind, Lease, LeaseOwner, ObjectKey, ReadConsistency, Revision, StoreObject,
+    registry::{self, ConnectorReferences, RegistryEntity, WorkerRecord},
+};
+use serde_json::{Map, Value};
+
+use super::{
+    positions::has_saved_state,
+    presentation::strip_presentation,
+    report::{InactiveStatus, WorkflowRevision},
+};
+use crate::platform::{
+    base::{
+        assignment::{self, ShardingStrategy},
+        node_id::hex,
+        worker_record,
+    },
+    context::{PlatformContext, workflow_lease_name},
+    documents::paths::EndpointDirectory,
+};
+
+/// The revision of a missing object.
+const NONE: Revision = Revision(0);
+
+/// A workflow that should run on this node.
+#[derive(Clone, Debug)]
+pub(super) struct DesiredWorkflow {
+    /// The revision of the workflow.
+    pub(super) revision: WorkflowRevision,
+    /// The revisions of its sources and sinks.
+    parts: BTreeMap<ObjectKey, Revision>,
+    /// The document, without fields that do not affect the engine.
+    document: Arc<Map<String, Value>>,
+    lease: Option<Lease>,
+    /// Whether it should stop ingesting, and end once everything is delivered.
+    pub(super) drains: bool,
+    /// The reason it cannot run, if any.
+    pub(super) problem: Option<String>,
+}
+
+impl DesiredWorkflow {
+    /// Returns whether both are functionally identical to the engine.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.parts == other.parts
+            && (self.revision == other.revision || self.document == other.document)
+            && self.problem == other.problem
+    }
+
+    /// Returns whether another node holds an unexpired lease.
+    pub(super) fn is_held_elsewhere(&self, this_node: &LeaseOwner, now_ms: u64) -> bool {
+        let owner = self
+            .lease
+            .as_ref()
+            .and_then(|lease| lease.live_owner(now_ms));
+        owner.is_some_and(|owner| owner.node != this_node.node)
+    }
+
+    /// Returns the node that last owned the workflow.
+    pub(super) fn last_owner(&self) -> Option<u64> {
+        self.lease.as_ref().map(|lease| lease.node)
+    }
+
+    pub(super) fn document(&self) -> &Map<String, Value> {
+        &self.document
+    }
+}
+
+/// A workflow object, parsed once per revision.
+struct CachedWorkflowObject {
+    revision: WorkflowRevision,
+    document: Arc<Map<String, Value>>,
+    references: ConnectorReferences,
+    active: bool,
+    drains: bool,
+    /// Whether its stateful operators keep state on the owner's disk.
+    has_local_state: bool,
+}
+
+/// A source, sink or schema, parsed once per revision.
+struct CachedDependency {
+    revision: Revision,
+    /// The revision of its last functional change.
+    since: Revision,
+    document: Arc<Map<String, Value>>,
+}
+
+/// The workers that are eligible for workflows.
+struct LiveWorkers {
+    ids: Vec<String>,
+    /// Workers that have been up without interruption for several lease TTLs.
+    settled: HashSet<String>,
+    /// Worker IDs by node ID.
+    by_node: HashMap<String, String>,
+}
+
+impl LiveWorkers {
+    fn new(workers: Vec<WorkerRecord>, core: &PlatformContext, now_ms: u64) -> Self {
+        let mut live = Self {
+            ids: Vec::new(),
+            settled: HashSet::new(),
+            by_node: HashMap::new(),
+        };
+        for worker in workers {
+            if !worker_record::is_live(&worker, now_ms, core.ttl) {
+                continue;
+            }
+            if worker_record::is_settled(&worker, now_ms, core.ttl) {
+                live.settled.insert(worker.id.clone());
+            }
+            if let Some(node) = worker.node {
+                live.by_node.insert(node, worker.id.clone());
+            }
+            live.ids.push(worker.id);
+        }
+        if !live.ids.contains(&core.guid) {
+            live.ids.push(core.guid.clone());
+        }
+        live
+    }
+
+    fn assign(&self, workflow: &str, owner: Option<&LeaseOwner>) -> Option<&str> {
+        let current_worker = owner.and_then(|owner| self.by_node.get(&hex(owner.node)));
+        assignment::assign(
+            workflow,
+            &self.ids,
+            &self.settled,
+            current_worker.map(String::as_str),
+        )
+    }
+}
+
+/// Reads the desired state from the store, caching parsed objects.
+pub(super) struct DesiredStateReader {
+    core: Arc<PlatformContext>,
+    paths: Arc<EndpointDirectory>,
+    workflows: HashMap<String, CachedWorkflowObject>,
+    connections: HashMap<ObjectKey, CachedDependency>,
+    /// By workflow: the revision of its status, and the workflow revision that completed, if any.
+    statuses: HashMap<String, (Revision, Option<Revision>)>,
+    /// Workflow revisions that completed on this node, until the store reflects that.
+    completed: HashMap<String, Revision>,
+    /// Whether the worker has started accepting workflows and, if not, whether the reason was
+    /// logged.
+    has_started: bool,
+    has_warned: bool,
+}
+
+impl DesiredStateReader {
+    pub(super) fn new(core: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
+        Self {
+            core,
+            paths,
+            workflows: HashMap::new(),
+            connections: HashMap::new(),
+            statuses: HashMap::new(),
+            completed: HashMap::new(),
+            has_started: false,
+            has_warned: false,
+        }
+    }
+
+    /// Returns whether a workflow exists in the store.
+    pub(super) fn exists(&self, id: &str) -> bool {
+        self.workflows.contains_key(id)
+    }
+
+    /// Remembers how a workflow ended, until the store reflects it.
+    pub(super) fn record_end(&mut self, id: &str, note: &InactiveStatus) {
+        if note.state == WorkflowState::Completed {
+            self.completed.insert(id.to_owned(), note.revision.revision);
+        }
+    }
+
+    fn is_completed(&self, id: &str, revision: Revision) -> bool {
+        let reported = self.statuses.get(id).and_then(|(_, completed)| *completed);
+        reported == Some(revision) || self.completed.get(id) == Some(&revision)
+    }
+
+    /// Returns the workflows that should run on this node.
+    pub(super) async fn load(
+        &mut self,
+    ) -> Result<HashMap<String, DesiredWorkflow>, registry::RegistryError> {
+        self.read_workflows().await?;
+        self.read_connections().await?;
+        self.read_completed().await?;
+        let now_ms = self.core.store().now_ms();
+        let workers = self.core.registry().workers().await?;
+        let draining = workers
+            .iter()
+            .any(|(_, worker)| worker.id == self.core.guid && worker.draining);
+        if draining || self.waits_for_move().await? {
+            return Ok(HashMap::new());
+        }
+        let workers = workers.into_iter().map(|(_, worker)| worker);
+        let live = LiveWorkers::new(workers.collect(), &self.core, now_ms);
+        let leases = self.core.store().leases(ReadConsistency::Local).await?;
+        let leases: HashMap<_, _> = leases
+            .into_iter()
+            .map(|lease| (lease.name.to_string(), lease))
+            .collect();
+        let saved = self.resumable_workflows(&leases, now_ms).await;
+        let mut desired = HashMap::new();
+        for (id, cached) in &self.workflows {
+            if !cached.active || self.is_completed(id, cached.revision.revision) {
+                continue;
+            }
+            let lease = leases.get(&workflow_lease_name(id));
+            if let Some(mut entry) =
+                self.desired_workflow(id, cached, (&live, &saved), (lease, now_ms))
+            {
+                entry.lease = lease.cloned();
+                desired.insert(id.clone(), entry);
+            }
+        }
+        Ok(desired)
+    }
+
+    /// Returns whether this node started while a store move was in progress. Other nodes may
+    /// already be using the new store.
+    async fn waits_for_move(&mut self) -> Result<bool, registry::RegistryError> {
+        if self.has_started {
+            return Ok(false);
+        }
+        let is_held = registry::is_held(&**self.core.store()).await?;
+        self.has_started = !is_held;
+        if is_held && !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                "the metadata store is being moved, so this node runs no workflows on the old \
+                 one; restart it with the new `db_type` and `db_conn`, or cancel the move with \
+                 `hermod store release`"
+            );
+        }
+        Ok(is_held)
+    }
+
+    /// Returns the unowned stateful workflows that last ran on another node and whose operator
+    /// state is also in the store.
+    async fn resumable_workflows(
+        &self,
+        leases: &HashMap<String, Lease>,
+        now_ms: u64,
+    ) -> HashSet<String> {
+        let mut saved = HashSet::new();
+        let workflows = self.workflows.iter();
+        for (id, cached) in workflows.filter(|(_, cached)| cached.active && cached.has_local_state)
+        {
+            let is_unowned = leases.get(&workflow_lease_name(id)).is_some_and(|lease| {
+                lease.node != self.core.owner.node && lease.live_owner(now_ms).is_none()
+            });
+            if is_unowned && has_saved_state(&self.core, id, &cached.document).await {
+                saved.insert(id.clone());
+            }
+        }
+        saved
+    }
+
+    fn desired_workflow(
+        &self,
+        id: &str,
+        cached: &CachedWorkflowObject,
+        (live, saved): (&LiveWorkers, &HashSet<String>),
+        (lease, now_ms): (Option<&Lease>, u64),
+    ) -> Option<DesiredWorkflow> {
+        let mut parts = BTreeMap::new();
+        let mut documents = vec![&*cached.document];
+        let mut keys = cached.references.keys();
+        let sinks = keys.iter().filter_map(|key| self.connections.get(key));
+        let members: BTreeSet<_> = sinks
+            .flat_map(|sink| registry::members_of(&sink.document))
+            .collect();
+        keys.extend(members);
+        for key in keys {
+            let part = self.connections.get(&key);
+            parts.insert(key, part.map_or(NONE, |part| part.since));
+            documents.extend(part.map(|part| &*part.document));
+        }
+        // A new schema version takes effect immediately if the workflow references the latest.
+        if let Some((name, None)) = registry::referenced_schema(&cached.document) {
+            let key = ObjectKey::new(Kind::Schema, name);
+            let since = self.connections.get(&key).map_or(NONE, |part| part.since);
+            parts.insert(key, since);
+        }
+        let pin = assignment::pin(documents);
+        let problem = match &pin {
+            Err(conflict) => Some(conflict.to_string()),
+            Ok(_) => self.paths.conflict(id),
+        };
+        let is_assigned_here = match pin.unwrap_or_default() {
+            Some(worker) => worker == self.core.guid,
+            None => match (self.core.sharding, lease) {
+                // The last owner has the operator state, so the workflow stays there unless the
+                // store has a copy.
+                (_, Some(lease)) if cached.has_local_state && !saved.contains(id) => {
+                    lease.node == self.core.owner.node
+                }
+                (ShardingStrategy::Static(share), _) => share.contains(id),
+                (ShardingStrategy::Live, _) => {
+                    let owner = lease.and_then(|lease| lease.live_owner(now_ms));
+                    live.assign(id, owner) == Some(self.core.guid.as_str())
+                }
+            },
+        };
+        is_assigned_here.then(|| DesiredWorkflow {
+            revision: cached.revision,
+            parts,
+            document: cached.document.clone(),
+            lease: None,
+            drains: cached.drains,
+            problem,
+        })
+    }
+
+    async fn read_workflows(&mut self) -> Result<(), registry::RegistryError> {
+        let objects = self.core.registry().all(Kind::Workflow).await?;
+        let ids: HashSet<&str> = objects.iter().map(|object| &*object.key.id).collect();
+        self.workflows.retain(|id, _| ids.contains(id.as_str()));
+        self.completed.retain(|id, _| ids.contains(id.as_str()));
+        self.statuses.retain(|id, _| ids.contains(id.as_str()));
+        for object in &objects {
+            let cached = self.workflows.get(&*object.key.id);
+            if cached.is_some_and(|cached| cached.revision.revision == object.version) {
+                continue;
+            }
+            // A corrupt object must not block the others. It reads as empty, and therefore as
+            // inactive.
+            let mut document = read(object);
+            let active = document.get("active") == Some(&Value::Bool(true));
+            let drains = document.get(registry::DRAINING) == Some(&Value::Bool(true));
+            document.remove("active");
+            let version = document.get("version").and_then(Value::as_u64);
+            for name in registry::MANAGED_FIELDS {
+                document.remove(name);
+            }
+            let cached = CachedWorkflowObject {
+                revision: WorkflowRevision {
+                    revision: object.version,
+                    version: version.unwrap_or_default(),
+                },
+                references: ConnectorReferences::of(&document),
+                has_local_state: hermod_engine::has_local_state(&document),
+                document: Arc::new(strip_presentation(document)),
+                active,
+                drains,
+            };
+            self.workflows.insert(object.key.id.to_string(), cached);
+        }
+        Ok(())
+    }
+
+    async fn read_connections(&mut self) -> Result<(), registry::RegistryError> {
+        let mut seen = HashSet::new();
+        for kind in [Kind::Source, Kind::Sink, Kind::Schema] {
+            for object in self.core.registry().all(kind).await? {
+                let cached = self.connections.get(&object.key);
+                if cached.is_none_or(|part| part.revision != object.version) {
+                    let document = strip_presentation(read(&object));
+                    let unchanged = cached.filter(|part| *part.document == document);
+                    let part = CachedDependency {
+                        revision: object.version,
+                        since: unchanged.map_or(object.version, |part| part.since),
+                        document: Arc::new(document),
+                    };
+                    self.connections.insert(object.key.clone(), part);
+                }
+                seen.insert(object.key);
+            }
+        }
+        self.connections.retain(|key, _| seen.contains(key));
+        Ok(())
+    }
+
+    /// Reads which workflows have completed, on any node.
+    async fn read_completed(&mut self) -> Result<(), registry::RegistryError> {
+        for object in self.core.registry().all(Kind::Status).await? {
+            let cached = self.statuses.get(&*object.key.id);
+            if cached.is_none_or(|(revision, _)| *revision != object.version) {
+                let completed = completed_at(&read(&object));
+                self.statuses
+                    .insert(object.key.id.to_string(), (object.version, completed));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns an object's document. A corrupt one is logged and reads as empty.
+fn read(object: &StoreObject) -> Map<String, Value> {
+    RegistryEntity::read(object).map_or_else(
+        |error| {
+            tracing::error!(key = %object.key, %error, "skipping corrupt object in the metadata store");
+            Map::new()
+        },
+        |entity| entity.document,
+    )
+}
+
+fn completed_at(status: &Map<String, Value>) -> Option<Revision> {
+    (status.get("state")?.as_str()? == "completed").then_some(())?;
+    status.get("revision")?.as_u64().map(Revision)
+}

@@ -1,0 +1,276 @@
+//! Orphaned backlogs: buffers on this disk whose workflow has since had another owner. They are
+//! detached and drained under their own leases.
+
+use std::{
+    collections::{HashMap, HashSet},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::future::join_all;
+use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome};
+use hermod_storage::{
+    Kind, ObjectKey, ReadConsistency,
+    registry::{RegistryEntity, workflow_id_from_lease, workflow_lease_name},
+};
+use tokio::{task::JoinSet, time::Instant};
+
+use crate::platform::{context::PlatformContext, documents::catalog};
+
+/// Interval between checks.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time budget of one check, which blocks the worker loop. The next check continues where it left
+/// off.
+const CHECK_TIME_MAX: Duration = Duration::from_millis(250);
+
+/// Number of buffers orphaned at a time, so that they share one disk write.
+const ORPHAN_BATCH_LEN: usize = 32;
+
+/// Delay before retrying after a failure.
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+
+/// Maximum number of concurrent drains.
+const DRAINS_MAX: usize = 4;
+
+/// Maximum time for a drain to finish when the worker stops.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Drains this node's orphaned backlogs.
+pub(super) struct OrphanDrainer {
+    core: Arc<PlatformContext>,
+    last_check: Option<Instant>,
+    drains: HashMap<String, Workflow>,
+    retry_at: HashMap<String, Instant>,
+    work: JoinSet<(String, WorkflowOutcome)>,
+}
+
+/// Returns the name of the lease under which a stream is drained.
+fn drain_lease(stream: &str) -> String {
+    format!("drain/{stream}")
+}
+
+/// Returns the key of the marker that declares a stream lost.
+pub(crate) fn lost_marker_key(workflow: &str, stream: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Barred, format!("{workflow}/{stream}"))
+}
+
+impl OrphanDrainer {
+    pub(super) fn new(core: Arc<PlatformContext>) -> Self {
+        Self {
+            core,
+            last_check: None,
+            drains: HashMap::new(),
+            retry_at: HashMap::new(),
+            work: JoinSet::new(),
+        }
+    }
+
+    /// Orphans superseded buffers and drains the orphaned ones. `active` are the workflows that are
+    /// running or starting on this node.
+    pub(super) async fn tick(&mut self, active: &HashSet<String>) {
+        while let Some(ended) = self.work.try_join_next() {
+            self.on_drain_ended(ended).await;
+        }
+        let now = Instant::now();
+        if self
+            .last_check
+            .is_some_and(|last_check| now - last_check < CHECK_INTERVAL)
+        {
+            return;
+        }
+        // Every step queries the store. While it is unreachable, they would time out one after
+        // another.
+        if !self.core.store().health().writable {
+            return;
+        }
+        self.last_check = Some(now);
+        self.retry_at.retain(|_, deadline| now < *deadline);
+        let (orphaned, in_use): (Vec<_>, Vec<_>) = self
+            .core
+            .engine
+            .backlogs()
+            .into_iter()
+            .filter(|backlog| !self.retry_at.contains_key(&backlog.scope))
+            .partition(BufferBacklog::is_set_aside);
+        let idle = in_use.into_iter().map(|backlog| backlog.workflow);
+        let idle = idle.filter(|workflow| !active.contains(workflow));
+        self.orphan_superseded(idle.collect(), now + CHECK_TIME_MAX)
+            .await;
+        for backlog in orphaned {
+            if self.drains.len() >= DRAINS_MAX || Instant::now() > now + CHECK_TIME_MAX {
+                return;
+            }
+            self.drain(backlog).await;
+        }
+    }
+
+    /// Orphans the buffers of workflows that do not run here, if another node has owned them since.
+    async fn orphan_superseded(&mut self, idle: Vec<String>, deadline: Instant) {
+        let names: Vec<_> = idle
+            .iter()
+            .map(|id| workflow_lease_name(id).into())
+            .collect();
+        let leases = self
+            .core
+            .store()
+            .leases_named(&names, ReadConsistency::Local)
+            .await;
+        let mut superseded = leases.unwrap_or_default();
+        superseded.retain(|lease| lease.node != self.core.owner.node);
+        let store = self.core.metadata.id();
+        for leases in superseded.chunks(ORPHAN_BATCH_LEN) {
+            if Instant::now() > deadline {
+                return;
+            }
+            let result = leases.iter().filter_map(|lease| {
+                let workflow = workflow_id_from_lease(&lease.name)?;
+                let result = self.core.engine.set_aside(workflow, &store, lease.since);
+                Some(async move { (workflow, result.await) })
+            });
+            for (workflow, result) in join_all(result).await {
+                if let Err(error) = result {
+                    tracing::warn!(workflow, %error, "cannot mark superseded buffer as orphaned; retrying");
+                    self.retry_at
+                        .insert(workflow.to_owned(), Instant::now() + RETRY_DELAY);
+                }
+            }
+        }
+    }
+
+    async fn drain(&mut self, backlog: BufferBacklog) {
+        if self.drains.contains_key(&backlog.scope) {
+            return;
+        }
+        if let Err(reason) = self.start_drain(&backlog).await {
+            tracing::debug!(
+                workflow = backlog.workflow,
+                stream = backlog.stream,
+                reason,
+                "cannot drain orphaned backlog yet"
+            );
+            self.retry_at
+                .insert(backlog.scope, Instant::now() + RETRY_DELAY);
+        }
+    }
+
+    async fn start_drain(&mut self, backlog: &BufferBacklog) -> Result<(), String> {
+        let core = &self.core;
+        let key = lost_marker_key(&backlog.workflow, &backlog.stream);
+        let lost_marker = core.store().get(&key, ReadConsistency::Latest).await;
+        if lost_marker.map_err(|error| error.to_string())?.is_some() {
+            return Err(
+                "it was declared lost, and is kept until it is discarded or released".to_owned(),
+            );
+        }
+        let found = core
+            .registry()
+            .find(Kind::Workflow, &backlog.workflow)
+            .await;
+        let Some(entity) = found.map_err(|error| error.to_string())? else {
+            return Err("its workflow no longer exists".to_owned());
+        };
+        if !RegistryEntity::is(&entity, "active") {
+            return Err("its workflow is stopped".to_owned());
+        }
+        let bundle = core.registry().bundle_of(&entity.document).await;
+        let bundle = core.decrypt_bundle(bundle.map_err(|error| error.to_string())?)?;
+        let checked = catalog::check(&bundle).map_err(|_| "its workflow is invalid".to_owned())?;
+        let lease = drain_lease(&backlog.stream);
+        let acquired = core
+            .leases
+            .acquire(&lease)
+            .await
+            .map_err(|error| error.to_string())?;
+        let acquired = acquired.ok_or("another process is draining it")?;
+        let drain = core
+            .engine
+            .drain_stranded(checked.plan, &backlog.scope, acquired.grant.epoch)
+            .await;
+        let workflow = match drain {
+            Ok(workflow) => workflow,
+            Err(error) => {
+                core.leases.release(&lease).await;
+                return Err(error.to_string());
+            }
+        };
+        tracing::info!(
+            workflow = backlog.workflow,
+            stream = backlog.stream,
+            messages = backlog.messages(),
+            "draining orphaned backlog"
+        );
+        self.drains.insert(backlog.scope.clone(), workflow.clone());
+        let scope = backlog.scope.clone();
+        self.work.spawn(async move {
+            let ended = tokio::select! {
+                ended = workflow.ended() => ended,
+                () = acquired.lost.cancelled() => {
+                    // I5: the lease was lost.
+                    workflow.abort();
+                    workflow.ended().await
+                }
+            };
+            (scope, ended)
+        });
+        Ok(())
+    }
+
+    async fn on_drain_ended(
+        &mut self,
+        ended: Result<(String, WorkflowOutcome), tokio::task::JoinError>,
+    ) {
+        let (scope, ended) = match ended {
+            Ok(ended) => ended,
+            Err(error) => return tracing::error!(%error, "backlog drain task failed"),
+        };
+        self.drains.remove(&scope);
+        self.core.engine.forget(&scope);
+        let backlog = self
+            .core
+            .engine
+            .backlogs()
+            .into_iter()
+            .find(|backlog| backlog.scope == scope);
+        if let (WorkflowOutcome::Completed, Some(backlog)) = (&ended, &backlog) {
+            match self.core.engine.discard_drained(&scope).await {
+                Ok(true) => tracing::info!(
+                    workflow = backlog.workflow,
+                    stream = backlog.stream,
+                    "orphaned backlog was delivered and removed"
+                ),
+                // Dead letters were replayed into it meanwhile; the next check drains those.
+                Ok(false) => {}
+                Err(error) => tracing::warn!(scope, %error, "cannot remove drained backlog"),
+            }
+        } else {
+            tracing::warn!(scope, ended = %describe_end(&ended), "orphaned backlog was not fully drained; retrying");
+            self.retry_at
+                .insert(scope.clone(), Instant::now() + RETRY_DELAY);
+        }
+        if let Some(backlog) = backlog {
+            self.core
+                .leases
+                .release(&drain_lease(&backlog.stream))
+                .await;
+        }
+    }
+
+    /// Stops all drains. Remaining messages are kept for the next start.
+    pub(super) async fn stop(&mut self) {
+        for workflow in self.drains.values() {
+            workflow.drain(STOP_TIMEOUT).await;
+        }
+        while let Some(ended) = self.work.join_next().await {
+            self.on_drain_ended(ended).await;
+        }
+    }
+}
+
+fn describe_end(ended: &WorkflowOutcome) -> String {
+    match ended {
+        WorkflowOutcome::Completed => "completed".to_owned(),
+        WorkflowOutcome::Stopped => "stopped".to_owned(),
+        WorkflowOutcome::Failed { error } => error.clone(),
+    }
+}

@@ -1,0 +1,277 @@
+//! Source positions saved in the metadata store, for the workflow's next owner.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use async_trait::async_trait;
+use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
+use bytes::Bytes;
+use hermod_engine::{OwnerFenced, PositionReplica};
+use hermod_sdk::{Position, SourceOpener};
+use hermod_storage::{
+    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, OperationRejection, ReadConsistency,
+    StoreOperation, StoreTransaction,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use tokio::sync::oneshot;
+
+use crate::platform::{
+    context::{PlatformContext, workflow_lease_name},
+    documents::compatibility::CONNECTORS,
+};
+
+/// A source checkpoint in the metadata store.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct StoredSourceCheckpoint {
+    /// Generation of the source's positions, shared by all owners.
+    pub(super) generation: u64,
+    /// The base64-encoded position, once there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) position: Option<String>,
+    /// The position in the newest encoding, if `position` uses an older one for older members. They
+    /// drop this field when they write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) newest: Option<String>,
+    /// The base64-encoded operator state at the position, if another node can resume from it. Older
+    /// members drop this field when they write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) remembered: Option<String>,
+    /// Epoch of the lease under which it was saved.
+    pub(super) epoch: u64,
+}
+
+impl StoredSourceCheckpoint {
+    /// Returns the position, if there is one.
+    ///
+    /// # Errors
+    /// Fails if it cannot be decoded. Starting over instead would redeliver everything.
+    pub(super) fn position(&self) -> Result<Option<Position>, String> {
+        let Some(text) = self.newest.as_ref().or(self.position.as_ref()) else {
+            return Ok(None);
+        };
+        let bytes = BASE64.decode(text).map_err(|error| error.to_string())?;
+        let position = Position::from_bytes(&bytes.into()).map_err(|error| error.to_string())?;
+        Ok(Some(position))
+    }
+
+    /// Returns the operator state at the position.
+    ///
+    /// # Errors
+    /// Fails if it cannot be decoded. Starting over instead would lose the accumulated state.
+    pub(super) fn operator_state(&self) -> Result<Option<Bytes>, String> {
+        let bytes = self.remembered.as_ref().map(|text| BASE64.decode(text));
+        let bytes = bytes.transpose().map_err(|error| error.to_string())?;
+        Ok(bytes.map(Bytes::from))
+    }
+}
+
+/// Returns the key of the checkpoint of a workflow's source.
+pub(super) fn checkpoint_key(workflow: &str, source: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Checkpoint, format!("{workflow}/{source}"))
+}
+
+/// Returns whether the store holds a stateful workflow's operator state, so that another node can
+/// resume it.
+pub(crate) async fn has_saved_state(
+    core: &PlatformContext,
+    workflow: &str,
+    document: &Map<String, Value>,
+) -> bool {
+    let nodes = document.get("nodes").and_then(Value::as_array);
+    let mut nodes = nodes.into_iter().flatten();
+    let source = nodes.find(|node| node["type"] == "source");
+    let Some(source) = source.and_then(|source| source["ref_id"].as_str()) else {
+        return false;
+    };
+    let key = checkpoint_key(workflow, source);
+    let found = core.store().get(&key, ReadConsistency::Local);
+    let checkpoint =
+        found.await.ok().flatten().and_then(|object| {
+            serde_json::from_slice::<StoredSourceCheckpoint>(&object.document).ok()
+        });
+    checkpoint.is_some_and(|checkpoint| checkpoint.remembered.is_some())
+}
+
+/// Maximum bytes of operator state per submission. The first checkpoint may exceed it.
+const STATE_BYTES_MAX: usize = 1 << 20;
+
+struct PendingCheckpoint {
+    checkpoint: StoredSourceCheckpoint,
+    waiters: Vec<oneshot::Sender<Result<(), OwnerFenced>>>,
+}
+
+/// Checkpoints that are waiting to be written to the store.
+#[derive(Default)]
+pub(super) struct PendingCheckpoints {
+    pending: Mutex<HashMap<ObjectKey, PendingCheckpoint>>,
+}
+
+impl PendingCheckpoints {
+    /// Appends write operations for up to `limit` checkpoints, and returns those checkpoints.
+    pub(super) fn operations(
+        &self,
+        limit: usize,
+        operations: &mut Vec<StoreOperation>,
+    ) -> Vec<(ObjectKey, StoredSourceCheckpoint)> {
+        let pending = self.lock();
+        let (mut keys, mut bytes) = (Vec::new(), 0);
+        for (key, pending) in pending.iter().take(limit) {
+            let state = pending
+                .checkpoint
+                .remembered
+                .as_ref()
+                .map_or(0, String::len);
+            if bytes > 0 && bytes + state > STATE_BYTES_MAX {
+                // Sent with the next batch.
+                continue;
+            }
+            bytes += state;
+            let workflow = key.id.split('/').next().unwrap_or_default();
+            // I5: a position carries the epoch under which it was reached, and the store rejects
+            // older epochs.
+            let transaction = StoreTransaction::new()
+                .guard(workflow_lease_name(workflow), pending.checkpoint.epoch)
+                .put(
+                    key.clone(),
+                    ObjectPrecondition::Any,
+                    json!(pending.checkpoint).to_string(),
+                );
+            operations.push(StoreOperation::Commit(transaction));
+            keys.push((key.clone(), pending.checkpoint.clone()));
+        }
+        keys
+    }
+
+    /// Handles the store's response for one checkpoint.
+    pub(super) fn complete(
+        &self,
+        key: &ObjectKey,
+        sent: &StoredSourceCheckpoint,
+        answer: &OperationOutcome,
+    ) {
+        let result = match answer {
+            OperationOutcome::Committed { .. } => Ok(()),
+            OperationOutcome::Refused(rejection @ OperationRejection::Stale { .. }) => {
+                Err(OwnerFenced {
+                    reason: rejection.to_string(),
+                })
+            }
+            other => {
+                tracing::warn!(%key, answer = ?other, "cannot save source position; retrying");
+                return;
+            }
+        };
+        let mut checkpoints = self.lock();
+        // If a newer checkpoint arrived meanwhile, it is sent next and the waiters keep waiting.
+        if let Some(pending) = checkpoints.get(key)
+            && pending.checkpoint == *sent
+            && let Some(pending) = checkpoints.remove(key)
+        {
+            for waiter in pending.waiters {
+                // The waiter may have been stopped.
+                drop(waiter.send(result.clone()));
+            }
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<ObjectKey, PendingCheckpoint>> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Replicates the positions of one workflow's source to the store.
+pub(super) struct StoreReplica {
+    pub(super) positions: Arc<PendingCheckpoints>,
+    pub(super) key: ObjectKey,
+    /// Generation of the source's positions.
+    pub(super) generation: u64,
+    /// Epoch of the lease under which the workflow runs.
+    pub(super) epoch: u64,
+    /// The source, which can encode positions for older members.
+    pub(super) source: SourceOpener,
+    /// The operator state that the workflow resumes from.
+    pub(super) operator_state: Option<Bytes>,
+    pub(super) core: Arc<PlatformContext>,
+}
+
+impl StoreReplica {
+    fn checkpoint(&self, position: &Position) -> StoredSourceCheckpoint {
+        let encode = |position: &Position| Some(BASE64.encode(position.to_bytes()));
+        let legacy = match &self.source {
+            SourceOpener::Pull(source) if !self.core.compatibility.all_support(CONNECTORS) => {
+                source.earlier(position)
+            }
+            SourceOpener::Pull(_) | SourceOpener::Push { .. } => None,
+        };
+        let (position, newest) = match &legacy {
+            Some(legacy) => (encode(legacy), encode(position)),
+            None => (encode(position), None),
+        };
+        StoredSourceCheckpoint {
+            generation: self.generation,
+            position,
+            newest,
+            remembered: None,
+            epoch: self.epoch,
+        }
+    }
+
+    async fn save_checkpoint(&self, checkpoint: StoredSourceCheckpoint) -> Result<(), OwnerFenced> {
+        let (waiter, stored) = oneshot::channel();
+        {
+            let mut checkpoints = self.positions.lock();
+            let pending =
+                checkpoints
+                    .entry(self.key.clone())
+                    .or_insert_with(|| PendingCheckpoint {
+                        checkpoint: checkpoint.clone(),
+                        waiters: Vec::new(),
+                    });
+            // I5: never confirm a position on the strength of another owner's.
+            if pending.checkpoint.epoch > self.epoch {
+                return Err(fenced(&self.key));
+            }
+            if pending.checkpoint.epoch < self.epoch {
+                for waiter in pending.waiters.drain(..) {
+                    // The waiter may have been stopped.
+                    drop(waiter.send(Err(fenced(&self.key))));
+                }
+            }
+            pending.checkpoint = checkpoint;
+            pending.waiters.retain(|waiter| !waiter.is_closed());
+            pending.waiters.push(waiter);
+        }
+        stored.await.unwrap_or_else(|_| {
+            let reason = "the worker has stopped".to_owned();
+            Err(OwnerFenced { reason })
+        })
+    }
+}
+
+#[async_trait]
+impl PositionReplica for StoreReplica {
+    async fn keep(&self, position: &Position) -> Result<(), OwnerFenced> {
+        self.save_checkpoint(self.checkpoint(position)).await
+    }
+
+    async fn keep_with(&self, position: &Position, state: &Bytes) -> Result<(), OwnerFenced> {
+        let checkpoint = StoredSourceCheckpoint {
+            remembered: Some(BASE64.encode(state)),
+            ..self.checkpoint(position)
+        };
+        self.save_checkpoint(checkpoint).await
+    }
+
+    fn remembered(&self) -> Option<Bytes> {
+        self.operator_state.clone()
+    }
+}
+
+fn fenced(key: &ObjectKey) -> OwnerFenced {
+    OwnerFenced {
+        reason: format!("the position of `{}` now belongs to a newer owner", key.id),
+    }
+}

@@ -1,0 +1,518 @@
+//! A worker's reports to the store, batched at most once a second: its heartbeat, source positions,
+//! workflow statuses and the backlogs on its disk.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_engine::{PositionReplica, SourcePlan, Workflow};
+use hermod_storage::{
+    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
+    StoreOperation, StoreTransaction,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tokio::{sync::Notify, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+use super::positions::{PendingCheckpoints, StoreReplica, checkpoint_key};
+use crate::platform::{
+    cluster::heartbeat,
+    context::{PlatformContext, workflow_lease_name},
+    scheduler::{status, unassigned::UnassignedReason},
+};
+
+/// Interval between batches.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Interval between heartbeats.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Interval between status reports for a workflow whose only changes are metrics.
+const METRICS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A source or sink is reported as unresponsive after this many milliseconds.
+const UNRESPONSIVE_AFTER_MS: u64 = 3_000;
+
+/// Timeout of one batch.
+const TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Maximum number of operations per batch. The rest go in the next one.
+const OPERATIONS_MAX: usize = 500;
+
+/// A backlog on a node's disk, as recorded in the store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportedBacklog {
+    pub(crate) workflow: String,
+    pub(crate) stream: String,
+    pub(crate) epoch: u64,
+    pub(crate) cursor: u64,
+    pub(crate) end: u64,
+    /// Whether it was orphaned by a newer owner, as far as its node knows.
+    pub(crate) set_aside: bool,
+}
+
+/// The backlogs that a node last reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ReportedDisk {
+    /// The node's name.
+    pub(crate) name: String,
+    pub(crate) reported_ms: u64,
+    pub(crate) streams: Vec<ReportedBacklog>,
+}
+
+/// The status of a workflow that should run on this node but does not, or no longer does.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct InactiveStatus {
+    pub(super) state: WorkflowState,
+    pub(super) reason: Option<String>,
+    pub(super) revision: WorkflowRevision,
+    /// The epoch under which it ran; 0 if it could not be started.
+    pub(super) epoch: u64,
+    /// Its status when it ended; absent if it could not be started.
+    pub(super) last: Option<Box<ExtendedWorkflowStatus>>,
+}
+
+/// The revision of a workflow that a status refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct WorkflowRevision {
+    /// The store revision of the workflow object.
+    pub(super) revision: Revision,
+    /// The workflow's version number, starting at 1.
+    pub(super) version: u64,
+}
+
+/// A workflow running on this node.
+#[derive(Clone, Copy)]
+struct RunningRevision {
+    revision: WorkflowRevision,
+    /// When this version started running.
+    since_ms: u64,
+}
+
+/// Collects the worker's reports and sends them to the store.
+pub(super) struct WorkerReporter {
+    core: Arc<PlatformContext>,
+    positions: Arc<PendingCheckpoints>,
+    inactive: Mutex<BTreeMap<String, InactiveStatus>>,
+    /// The workflows running on this node.
+    running: Mutex<HashMap<String, RunningRevision>>,
+    /// Warnings about the documents of those workflows.
+    warnings: Mutex<HashMap<String, String>>,
+    /// Whether the worker is shutting down. Reported so that others need not wait for its heartbeat
+    /// to expire.
+    is_leaving: AtomicBool,
+    urgent: Notify,
+}
+
+/// The state that was last reported.
+#[derive(Default)]
+struct LastReport {
+    heartbeat: Option<Instant>,
+    left: bool,
+    statuses: HashMap<String, (Instant, ExtendedWorkflowStatus)>,
+    streams: Option<Vec<ReportedBacklog>>,
+    /// Whether the last report failed, which has already been logged.
+    is_failing: bool,
+}
+
+impl LastReport {
+    /// Logs once when reports start failing, and once when they recover.
+    fn log_outcome(&mut self, outcome: Result<(), String>) {
+        let failed = outcome.is_err();
+        match outcome {
+            Err(reason) if !self.is_failing => {
+                tracing::warn!(reason, "cannot send worker report to the store; retrying");
+            }
+            Ok(()) if self.is_failing => tracing::info!("worker reports to the store resumed"),
+            Ok(()) | Err(_) => {}
+        }
+        self.is_failing = failed;
+    }
+}
+
+impl WorkerReporter {
+    pub(super) fn new(core: Arc<PlatformContext>) -> Self {
+        Self {
+            core,
+            positions: Arc::default(),
+            inactive: Mutex::default(),
+            running: Mutex::default(),
+            warnings: Mutex::default(),
+            is_leaving: AtomicBool::new(false),
+            urgent: Notify::new(),
+        }
+    }
+
+    /// Returns the replica that saves the positions of a workflow's source.
+    pub(super) fn replica(
+        self: &Arc<Self>,
+        workflow: &str,
+        source: &SourcePlan,
+        remembered: Option<Bytes>,
+        (generation, epoch): (u64, u64),
+    ) -> Arc<dyn PositionReplica> {
+        Arc::new(StoreReplica {
+            positions: self.positions.clone(),
+            key: checkpoint_key(workflow, &source.id),
+            generation,
+            epoch,
+            source: source.opener.clone(),
+            operator_state: remembered,
+            core: self.core.clone(),
+        })
+    }
+
+    /// Announces that this worker is leaving, so that others can take its released workflows
+    /// immediately.
+    pub(super) fn leave(&self) {
+        self.is_leaving.store(true, Ordering::SeqCst);
+        self.urgent.notify_one();
+    }
+
+    /// Records which revision of a workflow is running on this node.
+    pub(super) fn set_running(&self, workflow: &str, revision: WorkflowRevision) {
+        lock(&self.inactive).remove(workflow);
+        let now_ms = self.core.store().now_ms();
+        let mut running = lock(&self.running);
+        let same = running
+            .get(workflow)
+            .filter(|before| before.revision.version == revision.version);
+        let since_ms = same.map_or(now_ms, |before| before.since_ms);
+        running.insert(workflow.to_owned(), RunningRevision { revision, since_ms });
+        drop(running);
+        self.urgent.notify_one();
+    }
+
+    /// Sets or clears the warning that a workflow's status shows while it runs here.
+    pub(super) fn set_warning(&self, workflow: &str, warning: Option<String>) {
+        let mut warnings = lock(&self.warnings);
+        warnings.remove(workflow);
+        warnings.extend(warning.map(|warning| (workflow.to_owned(), warning)));
+    }
+
+    /// Records why a workflow is not running on this node.
+    pub(super) fn set_inactive(&self, workflow: &str, inactive: InactiveStatus) {
+        lock(&self.running).remove(workflow);
+        lock(&self.inactive).insert(workflow.to_owned(), inactive);
+        self.urgent.notify_one();
+    }
+
+    /// Reports how a workflow ended while its lease is still held, so that the next owner sees it.
+    /// This node then stops reporting the workflow.
+    pub(super) async fn report_end(&self, workflow: &str, inactive: InactiveStatus) {
+        lock(&self.running).remove(workflow);
+        let status = self.inactive_status(workflow, &inactive);
+        let operation = status_operation(&status, inactive.revision);
+        let submitted = self.core.store().submit(vec![operation]);
+        match tokio::time::timeout(TIMEOUT, submitted).await {
+            Ok(Ok(results)) => results.iter().for_each(|result| {
+                is_rejected(result, "final workflow status");
+            }),
+            Ok(Err(error)) => {
+                tracing::warn!(workflow, %error, "cannot save the workflow's final status");
+            }
+            Err(_) => {
+                tracing::warn!(workflow, "timed out saving the workflow's final status");
+            }
+        }
+        self.forget(workflow);
+    }
+
+    /// Stops reporting a workflow, which another node now does.
+    pub(super) fn forget(&self, workflow: &str) {
+        lock(&self.running).remove(workflow);
+        lock(&self.inactive).remove(workflow);
+        lock(&self.warnings).remove(workflow);
+    }
+
+    /// Returns the current statuses of this node's workflows.
+    pub(super) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
+        let running = lock(&self.running).clone();
+        let workflows = self.core.engine.workflows().into_iter();
+        let live = workflows.filter_map(|workflow| {
+            let running = running.get(&**workflow.id())?;
+            Some(self.running_status(&workflow, *running))
+        });
+        let mut all: Vec<_> = live.collect();
+        let inactive_workflows = lock(&self.inactive).clone();
+        all.extend(
+            inactive_workflows
+                .iter()
+                .map(|(workflow, inactive)| self.inactive_status(workflow, inactive)),
+        );
+        all
+    }
+
+    /// Returns the workflows that cannot run on this node, with the reasons.
+    pub(super) fn failing(&self) -> Vec<(String, String)> {
+        let inactive_workflows = lock(&self.inactive);
+        let failing = inactive_workflows
+            .iter()
+            .filter(|(_, inactive)| inactive.state == WorkflowState::Failed);
+        failing
+            .map(|(workflow, inactive)| {
+                (
+                    workflow.clone(),
+                    inactive.reason.clone().unwrap_or_default(),
+                )
+            })
+            .collect()
+    }
+
+    /// Returns the status of one of this node's workflows, including step and edge counters.
+    pub(super) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
+        let running = lock(&self.running).get(workflow).copied();
+        if let Some(running) = running
+            && let Some(workflow) = self.core.engine.workflow(workflow)
+        {
+            let mut status = self.running_status(&workflow, running);
+            status::add_counts(&mut status, workflow.counts());
+            return Some(status);
+        }
+        let inactive = lock(&self.inactive).get(workflow).cloned()?;
+        Some(self.inactive_status(workflow, &inactive))
+    }
+
+    fn running_status(
+        &self,
+        workflow: &Workflow,
+        running: RunningRevision,
+    ) -> ExtendedWorkflowStatus {
+        let now_ms = self.core.store().now_ms();
+        let mut status = status::from_engine(workflow, &self.core.name, now_ms);
+        status.version = Some(running.revision.version);
+        status.since_ms = Some(running.since_ms);
+        if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
+            add_warning(&mut status, warning);
+        }
+        let is_late = now_ms.saturating_sub(running.since_ms) > UNRESPONSIVE_AFTER_MS;
+        if status.state == WorkflowState::Probing && is_late {
+            let reason = || UnassignedReason::AwaitingConnectors.to_string();
+            status.reason.get_or_insert_with(reason);
+        }
+        status
+    }
+
+    fn inactive_status(&self, workflow: &str, inactive: &InactiveStatus) -> ExtendedWorkflowStatus {
+        let now_ms = self.core.store().now_ms();
+        let mut status = match &inactive.last {
+            Some(last) => ExtendedWorkflowStatus {
+                state: inactive.state,
+                at_ms: now_ms,
+                ..(**last).clone()
+            },
+            None => status::new(workflow, inactive.state, now_ms),
+        };
+        status.since_ms = None;
+        status.reason.clone_from(&inactive.reason);
+        status.node = Some(self.core.name.clone());
+        status.epoch = Some(inactive.epoch).filter(|epoch| *epoch > 0);
+        status.version = Some(inactive.revision.version);
+        status
+    }
+
+    /// Sends reports until `stop` is cancelled, then a final one.
+    pub(super) async fn run(self: Arc<Self>, stop: CancellationToken) {
+        let mut sent = LastReport::default();
+        loop {
+            let started = Instant::now();
+            self.send(&mut sent).await;
+            if stop.is_cancelled() {
+                return;
+            }
+            // Urgent changes skip the interval, after a short delay to batch them.
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = tokio::time::sleep_until(started + REPORT_INTERVAL) => {}
+                () = self.urgent.notified() => tokio::time::sleep(REPORT_INTERVAL / 10).await,
+            }
+        }
+    }
+
+    async fn send(&self, sent: &mut LastReport) {
+        let now = Instant::now();
+        let mut operations = Vec::new();
+        let keys = self.positions.operations(OPERATIONS_MAX, &mut operations);
+        let mut heartbeat = None;
+        let is_leaving = self.is_leaving.load(Ordering::SeqCst);
+        if (sent
+            .heartbeat
+            .is_none_or(|last| now - last >= HEARTBEAT_INTERVAL)
+            || is_leaving != sent.left)
+            && let Some(operation) = heartbeat::heartbeat_operation(&self.core, is_leaving).await
+        {
+            heartbeat = Some(operations.len());
+            operations.push(operation);
+        }
+        let first = operations.len();
+        let statuses = self.status_operations(sent, now, &mut operations);
+        let streams = self.disk_operation(sent, &mut operations);
+        if operations.is_empty() {
+            return;
+        }
+        let submitted = self.core.store().submit(operations);
+        let results = match tokio::time::timeout(TIMEOUT, submitted).await {
+            Ok(Ok(results)) => results,
+            Ok(Err(error)) => return sent.log_outcome(Err(error.to_string())),
+            Err(_) => return sent.log_outcome(Err("timed out".to_owned())),
+        };
+        sent.log_outcome(Ok(()));
+        for ((key, checkpoint), result) in keys.iter().zip(&results) {
+            self.positions.complete(key, checkpoint, result);
+        }
+        // A heartbeat that conflicted with a user's change is resent immediately.
+        if let Some(result) = heartbeat.and_then(|at| results.get(at))
+            && !is_rejected(result, "worker heartbeat")
+        {
+            sent.heartbeat = Some(now);
+            sent.left = is_leaving;
+        }
+        let mut results = results.iter().skip(first);
+        for (status, result) in statuses.into_iter().zip(results.by_ref()) {
+            is_rejected(result, "workflow status");
+            sent.statuses.insert(status.workflow.clone(), (now, status));
+        }
+        if let (Some(streams), Some(result)) = (streams, results.next())
+            && !is_rejected(result, "disk backlogs")
+        {
+            sent.streams = Some(streams);
+        }
+    }
+
+    fn status_operations(
+        &self,
+        sent: &mut LastReport,
+        now: Instant,
+        operations: &mut Vec<StoreOperation>,
+    ) -> Vec<ExtendedWorkflowStatus> {
+        let running = lock(&self.running).clone().into_iter();
+        let mut revision: HashMap<String, WorkflowRevision> = running
+            .map(|(workflow, entry)| (workflow, entry.revision))
+            .collect();
+        for (workflow, inactive) in lock(&self.inactive).iter() {
+            revision.insert(workflow.clone(), inactive.revision);
+        }
+        let statuses = self.statuses();
+        sent.statuses
+            .retain(|workflow, _| revision.contains_key(workflow));
+        let mut written = Vec::new();
+        for status in statuses {
+            if operations.len() >= OPERATIONS_MAX {
+                break;
+            }
+            let due = sent
+                .statuses
+                .get(&status.workflow)
+                .is_none_or(|(when, last)| {
+                    status::differs(last, &status)
+                        || (now - *when >= METRICS_INTERVAL
+                            && status::metrics_differ(last, &status))
+                });
+            if !due {
+                continue;
+            }
+            let Some(revision) = revision.get(&status.workflow) else {
+                continue;
+            };
+            operations.push(status_operation(&status, *revision));
+            written.push(status);
+        }
+        written
+    }
+
+    fn disk_operation(
+        &self,
+        sent: &LastReport,
+        operations: &mut Vec<StoreOperation>,
+    ) -> Option<Vec<ReportedBacklog>> {
+        let streams: Vec<_> = self
+            .core
+            .engine
+            .backlogs()
+            .into_iter()
+            .filter(|backlog| backlog.messages() > 0 || backlog.is_set_aside())
+            .take(STREAMS_MAX)
+            .map(|backlog| ReportedBacklog {
+                set_aside: backlog.is_set_aside(),
+                workflow: backlog.workflow,
+                stream: backlog.stream,
+                epoch: backlog.epoch,
+                cursor: backlog.cursor,
+                end: backlog.end,
+            })
+            .collect();
+        let empty_before = sent.streams.as_ref().is_some_and(Vec::is_empty);
+        if sent.streams.as_ref() == Some(&streams) || (empty_before && streams.is_empty()) {
+            return None;
+        }
+        let disk = ReportedDisk {
+            name: self.core.name.clone(),
+            reported_ms: self.core.store().now_ms(),
+            streams: streams.clone(),
+        };
+        let key = ObjectKey::new(Kind::Backlog, self.core.node_hex());
+        let transaction =
+            StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(disk).to_string());
+        operations.push(StoreOperation::Commit(transaction));
+        Some(streams)
+    }
+}
+
+/// Appends a warning to the source's report. Setting `reason` would mark a healthy workflow as
+/// stalled.
+fn add_warning(status: &mut ExtendedWorkflowStatus, warning: &str) {
+    let Some(source) = &mut status.source else {
+        return;
+    };
+    let empty = || json!(hermod_sdk::SourceReport::default());
+    let report = source.more.report.get_or_insert_with(empty);
+    report["warning"] = match report["warning"].as_str() {
+        Some(existing) => format!("{existing}. {warning}").into(),
+        None => warning.into(),
+    };
+}
+
+/// Builds the operation that saves a workflow's status.
+fn status_operation(status: &ExtendedWorkflowStatus, revision: WorkflowRevision) -> StoreOperation {
+    let mut document = json!(status);
+    document["revision"] = revision.revision.0.into();
+    let mut transaction = StoreTransaction::new().put(
+        ObjectKey::new(Kind::Status, status.workflow.as_str()),
+        ObjectPrecondition::Any,
+        document.to_string(),
+    );
+    if let Some(epoch) = status.epoch {
+        // I5: reports from a former owner are rejected.
+        transaction = transaction.guard(workflow_lease_name(&status.workflow), epoch);
+    }
+    StoreOperation::Commit(transaction)
+}
+
+/// Returns whether the store rejected a report. Losing a race is expected; anything else is logged.
+fn is_rejected(result: &OperationOutcome, what: &str) -> bool {
+    let OperationOutcome::Refused(refusal) = result else {
+        return false;
+    };
+    if !matches!(
+        refusal,
+        OperationRejection::Stale { .. } | OperationRejection::Conflict { .. }
+    ) {
+        tracing::error!(%refusal, what, "the store rejected a worker report");
+    }
+    true
+}
+
+/// Maximum number of streams per report (I9).
+const STREAMS_MAX: usize = 2000;
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

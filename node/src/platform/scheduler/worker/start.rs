@@ -1,0 +1,244 @@
+//! Starts one workflow: acquires its lease, builds its plan, loads its checkpoint and starts the
+//! engine.
+
+use std::sync::Arc;
+
+use hermod_engine::WorkflowOwnership;
+use hermod_history::WorkflowStartRecord;
+use hermod_sdk::ConfigProblem;
+use hermod_storage::{
+    ObjectKey, ObjectPrecondition, ReadConsistency, StoreErrorKind, StoreOperation,
+    StoreTransaction,
+};
+use serde_json::json;
+use tokio::sync::mpsc;
+
+use super::{
+    desired::DesiredWorkflow,
+    limiter::LifecycleLimiter,
+    positions::{StoredSourceCheckpoint, checkpoint_key},
+    report::WorkerReporter,
+    state::{OwnedWorkflow, WorkerTaskOutcome, WorkflowExit},
+};
+use crate::{
+    node::ServerBackend,
+    platform::{
+        cluster::peers,
+        context::{PlatformContext, workflow_lease_name},
+        documents::catalog,
+        metadata::leases::AcquiredLease,
+        scheduler::source_resources,
+    },
+};
+
+/// The dependencies needed to start a workflow.
+pub(super) struct WorkflowStarter {
+    pub(super) core: Arc<PlatformContext>,
+    pub(super) reporter: Arc<WorkerReporter>,
+    pub(super) view: Arc<ServerBackend>,
+    pub(super) ended: mpsc::Sender<WorkflowExit>,
+    pub(super) limiter: LifecycleLimiter,
+}
+
+impl WorkflowStarter {
+    pub(super) async fn run(self, id: String, desired: DesiredWorkflow) -> WorkerTaskOutcome {
+        let lease = workflow_lease_name(&id);
+        let permit = self.limiter.lease().await;
+        let acquired = self.core.leases.acquire(&lease).await;
+        drop(permit);
+        let acquired = match acquired {
+            Ok(Some(acquired)) => acquired,
+            Ok(None) => return WorkerTaskOutcome::LeaseUnavailable(id),
+            // Lease renewal and the reporter already log that the store is unreachable.
+            Err(error) if error.kind() != StoreErrorKind::Invalid => {
+                tracing::debug!(workflow = id, %error, "cannot acquire lease; retrying");
+                return WorkerTaskOutcome::LeaseUnavailable(id);
+            }
+            Err(error) => return WorkerTaskOutcome::NotStarted(id, desired, error.to_string()),
+        };
+        let _permit = self.limiter.start().await;
+        if acquired.lost.is_cancelled() {
+            return WorkerTaskOutcome::LeaseUnavailable(id);
+        }
+        match self.start(&id, &desired, &acquired).await {
+            Ok(running) => WorkerTaskOutcome::Started(id, Box::new(running)),
+            Err(reason) => {
+                self.core.leases.release(&lease).await;
+                WorkerTaskOutcome::NotStarted(id, desired, reason)
+            }
+        }
+    }
+
+    async fn start(
+        &self,
+        id: &str,
+        desired: &DesiredWorkflow,
+        acquired: &AcquiredLease,
+    ) -> Result<OwnedWorkflow, String> {
+        let core = &self.core;
+        let bundle = core.registry().bundle_of(desired.document()).await;
+        let encrypted = bundle.map_err(|error| error.to_string())?;
+        let bundle = core.decrypt_bundle(encrypted.clone())?;
+        let (checked, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
+        let plan = checked.map_err(|problems| format_errors(&problems))?.plan;
+        let epoch = acquired.grant.epoch;
+        let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
+        source_resources::record(core, &plan, &encrypted, checkpoint.generation).await?;
+        let unreadable = |reason: String| {
+            let source = &plan.source.id;
+            format!("cannot read the position of source `{source}`: {reason}")
+        };
+        let operator_state = checkpoint.operator_state().map_err(unreadable)?;
+        let ownership = WorkflowOwnership {
+            store: core.metadata.id().into(),
+            epoch,
+            since: acquired.grant.since,
+            position: checkpoint.position().map_err(unreadable)?,
+            generation: checkpoint.generation,
+            replica: self.reporter.replica(
+                id,
+                &plan.source,
+                operator_state,
+                (checkpoint.generation, epoch),
+            ),
+        };
+        let started = core.engine.start_owned(plan, ownership).await;
+        let workflow = started.map_err(|error| error.to_string())?;
+        self.view.add(&workflow);
+        self.warn_of_unknown_keys(id, &unknown_keys);
+        let (handle, ended, name) = (workflow.clone(), self.ended.clone(), id.to_owned());
+        let lost = acquired.lost.clone();
+        core.tasks.spawn("workflow exit watcher", async move {
+            let end = handle.ended().await;
+            // The receiver is only gone at shutdown.
+            drop(ended.send((name, epoch, end)).await);
+        });
+        // I5: aborting a workflow that lost its lease does not depend on the worker loop.
+        let handle = workflow.clone();
+        core.tasks.spawn("lost lease", async move {
+            tokio::select! {
+                () = lost.cancelled() => handle.abort(),
+                _ = handle.ended() => {}
+            }
+        });
+        // This queries the store, so it comes after the task that aborts the workflow on lease loss
+        // (I5).
+        let arrival = self.start_event(id, desired, acquired).await;
+        core.history.record_start(arrival, &workflow);
+        let mut running = OwnedWorkflow {
+            workflow,
+            desired: desired.clone(),
+            epoch,
+            lost: acquired.lost.clone(),
+            is_draining: false,
+        };
+        // A workflow that was draining before a restart resumes draining.
+        if desired.drains {
+            running.drain(core);
+        }
+        Ok(running)
+    }
+
+    /// Warns, in the log and in the status, about keys that an earlier release stored and that have
+    /// no effect.
+    fn warn_of_unknown_keys(&self, id: &str, unknown_keys: &[ConfigProblem]) {
+        const SHOWN_MAX: usize = 10;
+        let keys = unknown_keys
+            .iter()
+            .take(SHOWN_MAX)
+            .map(ConfigProblem::to_string);
+        let keys = keys.collect::<Vec<_>>().join(". ");
+        let warning = (!keys.is_empty()).then(|| {
+            tracing::warn!(
+                workflow = id,
+                keys,
+                "the workflow has unknown keys, which are ignored; correct or remove them"
+            );
+            format!(
+                "The workflow has unknown keys, which are ignored; correct or remove them. {keys}"
+            )
+        });
+        self.reporter.set_warning(id, warning);
+    }
+
+    /// Returns the history entry for the start, including the previous owner and whether it
+    /// released the lease.
+    async fn start_event(
+        &self,
+        id: &str,
+        desired: &DesiredWorkflow,
+        acquired: &AcquiredLease,
+    ) -> WorkflowStartRecord {
+        let core = &self.core;
+        let is_other = |node: &u64| *node != core.owner.node;
+        let stolen = acquired.grant.stolen_from.filter(is_other);
+        let previous_owner = stolen.or(desired.last_owner().filter(is_other));
+        let from = match previous_owner {
+            Some(node) => Some((peers::node_name(core, node).await, stolen.is_none())),
+            None => None,
+        };
+        WorkflowStartRecord {
+            workflow: id.to_owned(),
+            at_ms: core.store().now_ms(),
+            version: desired.revision.version,
+            from,
+        }
+    }
+
+    /// Loads the source's checkpoint. The first owner creates it, which sets the generation of its
+    /// positions.
+    async fn checkpoint(
+        &self,
+        id: &str,
+        source: &str,
+        epoch: u64,
+    ) -> Result<StoredSourceCheckpoint, String> {
+        let key = checkpoint_key(id, source);
+        let store = self.core.store();
+        let object = store.get(&key, ReadConsistency::Latest).await;
+        if let Some(object) = object.map_err(|error| error.to_string())? {
+            return serde_json::from_slice(&object.document).map_err(|error| {
+                format!("cannot read the position of source `{source}`: {error}")
+            });
+        }
+        let first = StoredSourceCheckpoint {
+            generation: epoch,
+            position: None,
+            newest: None,
+            remembered: None,
+            epoch,
+        };
+        self.save_initial(id, key, &first).await?;
+        Ok(first)
+    }
+
+    async fn save_initial(
+        &self,
+        id: &str,
+        key: ObjectKey,
+        first: &StoredSourceCheckpoint,
+    ) -> Result<(), String> {
+        let transaction = StoreTransaction::new()
+            .guard(workflow_lease_name(id), first.epoch)
+            .put(key, ObjectPrecondition::Absent, json!(first).to_string());
+        let results = self
+            .core
+            .store()
+            .submit(vec![StoreOperation::Commit(transaction)])
+            .await;
+        match results.map_err(|error| error.to_string())?.pop() {
+            Some(hermod_storage::OperationOutcome::Committed { .. }) => Ok(()),
+            other => Err(format!(
+                "cannot save the initial source position: {other:?}"
+            )),
+        }
+    }
+}
+
+fn format_errors(problems: &[hermod_api::platform::DocumentDiagnostic]) -> String {
+    let problems = problems.iter().filter(|problem| !problem.warning);
+    let lines: Vec<_> = problems
+        .map(|problem| format!("{}: {}", problem.pointer, problem.message))
+        .collect();
+    lines.join("; ")
+}

@@ -1,0 +1,84 @@
+//! The worker's per-workflow state: running, failed or in transition.
+
+use std::{collections::HashMap, time::Duration};
+
+use hermod_api::platform::extended::ExtendedWorkflowStatus;
+use hermod_engine::{Workflow, WorkflowOutcome};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::desired::DesiredWorkflow;
+use crate::platform::{context::PlatformContext, scheduler::status};
+
+/// Timeout for a workflow that stops once everything is delivered. Effectively unlimited.
+const DRAIN_MAX: Duration = Duration::from_hours(24 * 365);
+
+/// A workflow running on this node.
+pub(super) struct OwnedWorkflow {
+    pub(super) workflow: Workflow,
+    pub(super) desired: DesiredWorkflow,
+    pub(super) epoch: u64,
+    pub(super) lost: CancellationToken,
+    /// Whether it has stopped ingesting, and ends once everything is delivered.
+    pub(super) is_draining: bool,
+}
+
+impl OwnedWorkflow {
+    /// Stops ingesting. The workflow ends once everything is delivered.
+    pub(super) fn drain(&mut self, core: &PlatformContext) {
+        if std::mem::replace(&mut self.is_draining, true) {
+            return;
+        }
+        let workflow = self.workflow.clone();
+        tracing::info!(
+            workflow = %workflow.id(),
+            "draining workflow; it stops once all messages are delivered"
+        );
+        core.tasks.spawn("workflow drain", async move {
+            workflow.drain(DRAIN_MAX).await;
+        });
+    }
+}
+
+/// A workflow that could not be started or has failed.
+pub(super) struct FailedWorkflow {
+    pub(super) desired: DesiredWorkflow,
+    pub(super) attempts: u32,
+    pub(super) retry_at: Instant,
+}
+
+/// Notification that a workflow ended on its own: its ID, the epoch under which it ran, and the
+/// outcome.
+pub(super) type WorkflowExit = (String, u64, WorkflowOutcome);
+
+/// The outcome of a worker task.
+pub(super) enum WorkerTaskOutcome {
+    Started(String, Box<OwnedWorkflow>),
+    /// Another node holds the lease.
+    LeaseUnavailable(String),
+    NotStarted(String, DesiredWorkflow, String),
+    Stopped(String),
+}
+
+/// Returns the final status of an ended workflow, including its backlog and blocking errors.
+pub(super) fn final_status(
+    core: &PlatformContext,
+    workflow: &Workflow,
+) -> Box<ExtendedWorkflowStatus> {
+    Box::new(status::from_engine(
+        workflow,
+        &core.name,
+        core.store().now_ms(),
+    ))
+}
+
+/// Waits until any running workflow loses its lease.
+pub(super) async fn any_lost(running: &HashMap<String, OwnedWorkflow>) {
+    let mut waits: futures_util::stream::FuturesUnordered<_> = running
+        .values()
+        .map(|workflow| workflow.lost.cancelled())
+        .collect();
+    if futures_util::StreamExt::next(&mut waits).await.is_none() {
+        std::future::pending::<()>().await;
+    }
+}

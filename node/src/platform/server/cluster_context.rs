@@ -1,0 +1,141 @@
+//! Gives the HTTP server access to other nodes, the metadata store and leases.
+
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use hermod_api::{
+    ForwardOutcome, ForwardedRequest, LeaseState, PushSourceLocation, SsePollRequest,
+    SsePollResponse, StoreState, WorkerCounts,
+};
+use hermod_sdk::PushProtocol;
+use hermod_storage::{
+    Kind, ReadConsistency, StoreRole,
+    registry::{self, RegistryEntity},
+};
+
+use crate::{
+    admin::control::PendingRecovery,
+    node::ClusterContext,
+    platform::{
+        cluster::{
+            peers, push::PushForwarder, remote_metrics::RemoteMetrics, subscriptions::StreamProxy,
+        },
+        context::PlatformContext,
+    },
+};
+
+/// How long `/readyz` waits for the store to list the leases.
+const LEASE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The cluster context of a node with a metadata store.
+pub(crate) struct PlatformClusterContext {
+    pub(crate) core: Arc<PlatformContext>,
+    pub(crate) forwarder: PushForwarder,
+    pub(crate) stream_proxy: StreamProxy,
+    pub(crate) remote_metrics: RemoteMetrics,
+    pub(crate) leases_required: bool,
+    pub(crate) data_dir: PathBuf,
+}
+
+#[async_trait]
+impl ClusterContext for PlatformClusterContext {
+    async fn locate(&self, protocol: PushProtocol, path: &str) -> PushSourceLocation {
+        self.forwarder.locate(protocol, path).await
+    }
+
+    fn is_stopped(&self, protocol: PushProtocol, path: &str) -> bool {
+        self.forwarder.is_stopped(protocol, path)
+    }
+
+    async fn is_alone(&self) -> bool {
+        let core = &self.core;
+        core.mode.has_worker() && !core.metadata.has_peers() && peers::all(core).await.is_empty()
+    }
+
+    async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
+        self.forwarder.forward(request).await
+    }
+
+    async fn listen(&self, request: SsePollRequest) -> SsePollResponse {
+        self.stream_proxy.listen(request).await
+    }
+
+    fn store_state(&self) -> StoreState {
+        let mut health = self.core.store().health();
+        // Until the reset is applied, the old password still works and the new one does not.
+        if health.writable && PendingRecovery::exists(&self.data_dir) {
+            health.writable = false;
+            health.reason = Some("an administrator's password reset is being applied".to_owned());
+        }
+        StoreState {
+            writable: health.writable,
+            role: match health.role {
+                StoreRole::Leader => "leader",
+                StoreRole::Follower => "follower",
+                StoreRole::Learner => "learner",
+                StoreRole::Candidate => "candidate",
+                StoreRole::Client => "client",
+            },
+            reason: health.reason,
+        }
+    }
+
+    async fn workers(&self) -> WorkerCounts {
+        let now_ms = self.core.store().now_ms();
+        let workers = self.core.registry().workers().await.unwrap_or_default();
+        let recent = workers
+            .iter()
+            .filter(|(_, worker)| worker.is_alive(now_ms))
+            .count();
+        WorkerCounts {
+            recent,
+            stale: workers.len() - recent,
+        }
+    }
+
+    async fn leases(&self) -> LeaseState {
+        let (owned, renewed) = if self.core.mode.has_worker() {
+            self.core.leases.state()
+        } else {
+            let checked = tokio::time::timeout(LEASE_CHECK_TIMEOUT, workflow_leases(&self.core));
+            let checked = checked.await.ok().and_then(Result::ok);
+            checked.unwrap_or((0, false))
+        };
+        LeaseState {
+            owned,
+            renewed,
+            required: self.leases_required,
+        }
+    }
+
+    async fn with_remote_metrics(&self, local: String) -> String {
+        if !self.core.mode.has_api() {
+            return local;
+        }
+        self.remote_metrics.add_to(&self.core, local).await
+    }
+}
+
+/// Returns how many workflows are leased to a worker, and whether all active, uncompleted ones are.
+async fn workflow_leases(core: &PlatformContext) -> Result<(usize, bool), registry::RegistryError> {
+    let (leases, now_ms) = (
+        core.store().leases(ReadConsistency::Local).await?,
+        core.store().now_ms(),
+    );
+    let owned: BTreeSet<&str> = leases
+        .iter()
+        .filter(|lease| lease.live_owner(now_ms).is_some())
+        .filter_map(|lease| registry::workflow_id_from_lease(&lease.name))
+        .collect();
+    for workflow in core.registry().all(Kind::Workflow).await? {
+        let id: &str = &workflow.key.id;
+        if owned.contains(id) || !RegistryEntity::read(&workflow)?.is("active") {
+            continue;
+        }
+        let status = core.registry().find(Kind::Status, id).await?;
+        if status.is_none_or(|status| status.text("state") != Some("completed")) {
+            return Ok((owned.len(), false));
+        }
+    }
+    Ok((owned.len(), true))
+}

@@ -1,0 +1,375 @@
+//! Handles control socket requests on a node with a metadata store. Access to the data directory is
+//! the only authorization.
+
+mod administrator;
+pub(crate) mod holds;
+
+use std::{
+    fs::File,
+    os::unix::fs::OpenOptionsExt as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use hermod_api::{ErrorCode, SetupOffer};
+use hermod_engine::BufferBacklog;
+use hermod_sdk::Secret;
+use hermod_storage::{
+    AuditEntryDraft, ObjectPrecondition, RaftStore, ReadConsistency, StoreArchive,
+    StoreTransaction,
+    registry::{self, AuditAction},
+};
+use hermod_wal::LogSnapshot;
+use serde_json::{Value, json};
+
+use crate::{
+    admin::{
+        audit_log::LocalAuditLog,
+        control::{ControlHandler, ControlRequest},
+        dead_letters,
+    },
+    error::CommandError,
+    platform::{
+        base::node_id::hex, cluster::members, context::PlatformContext,
+        scheduler::worker::lost_marker_key,
+    },
+};
+use holds::CopyHolds;
+
+/// File name prefix of metadata store exports.
+const EXPORT_PREFIX: &str = "store.export";
+
+/// Maximum time for which log files are pinned for a backup, since they use disk space.
+const HOLD_TIMEOUT: Duration = Duration::from_hours(2);
+
+/// Writes an archive that only the owner of the data directory can read.
+fn write_archive(archive: &StoreArchive, path: &Path) -> std::io::Result<()> {
+    let file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)?;
+    let mut out = std::io::BufWriter::new(file);
+    archive.write(&mut out)?;
+    out.into_inner()?.sync_all()
+}
+
+/// The node's control socket handler.
+pub(crate) struct PlatformControlHandler {
+    core: Arc<PlatformContext>,
+    /// The data directory.
+    directory: PathBuf,
+    /// Log files pinned for backups in progress.
+    holds: CopyHolds<LogSnapshot>,
+}
+
+#[async_trait]
+impl ControlHandler for PlatformControlHandler {
+    async fn handle(&self, uid: u32, request: ControlRequest) -> Result<Value, CommandError> {
+        let audit_log = LocalAuditLog::for_node(uid, Some(self.core.registry()));
+        match request {
+            ControlRequest::DeadLetters(query) => {
+                let is_owned_elsewhere = self.core.modifies_foreign_workflow(&query).await;
+                dead_letters::handle_request(
+                    &self.core.dead_letters,
+                    is_owned_elsewhere,
+                    &audit_log,
+                    query,
+                )
+                .await
+            }
+            ControlRequest::SetUp {
+                user,
+                password,
+                recover,
+            } => {
+                let password = Secret::new(password);
+                self.set_up(&audit_log, &user, &password, recover).await
+            }
+            ControlRequest::RenewSetup => self.renew_setup().await,
+            ControlRequest::Cluster => self.cluster().await,
+            ControlRequest::RemoveNode { name } => {
+                let node = ("node", name.as_str());
+                audit_log
+                    .record("cluster.remove", node, Value::Null)
+                    .await?;
+                self.remove(&name).await
+            }
+            ControlRequest::Promote { name } => {
+                let node = ("node", name.as_str());
+                audit_log
+                    .record("cluster.promote", node, Value::Null)
+                    .await?;
+                self.promote(&name).await
+            }
+            ControlRequest::TransferLeader { to } => {
+                let node = ("node", to.as_deref().unwrap_or_default());
+                let action = "cluster.transfer_leader";
+                audit_log.record(action, node, Value::Null).await?;
+                self.transfer_leader(to.as_deref()).await
+            }
+            ControlRequest::CopyStore { hold } => {
+                let document = json!({"hold": hold});
+                audit_log
+                    .record("store.export", ("store", ""), document)
+                    .await?;
+                self.copy_store(hold).await
+            }
+            ControlRequest::ReleaseStore => {
+                let store = self.core.store();
+                registry::release(&**store)
+                    .await
+                    .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+                audit_log
+                    .record("store.release", ("store", ""), Value::Null)
+                    .await?;
+                Ok(Value::Null)
+            }
+            ControlRequest::HoldLog => {
+                audit_log
+                    .record("backup", ("node", ""), Value::Null)
+                    .await?;
+                self.hold_log()
+            }
+            ControlRequest::ReleaseLog { hold } => {
+                if self.holds.release(hold) {
+                    return Ok(Value::Null);
+                }
+                let message = "the node released the log files before they were copied: it restarted, or the \
+                 copy took too long";
+                Err(CommandError::new(ErrorCode::Control, message))
+            }
+            ControlRequest::Backlogs => self.backlogs().await,
+            ControlRequest::DiscardBacklog { stream } => self.discard_backlog(&stream).await,
+            ControlRequest::ReleaseBacklog { stream } => self.release_backlog(&stream).await,
+        }
+    }
+
+    async fn apply_pending(&self) {
+        self.apply_pending_recovery().await;
+    }
+}
+
+impl PlatformControlHandler {
+    pub(crate) fn new(core: Arc<PlatformContext>, directory: &Path) -> Self {
+        let directory = directory.to_owned();
+        Self {
+            core,
+            directory,
+            holds: CopyHolds::default(),
+        }
+    }
+
+    /// Issues a new setup link.
+    async fn renew_setup(&self) -> Result<Value, CommandError> {
+        let offer = hermod_api::offer_setup(self.core.registry(), true).await;
+        match offer.map_err(|error| CommandError::new(ErrorCode::Store, error))? {
+            SetupOffer::Made { token } => Ok(json!({"token": token})),
+            SetupOffer::Done => Err(CommandError::new(
+                ErrorCode::Configuration,
+                "the platform already has an administrator",
+            )
+            .with_hint(administrator::RECOVERY_HINT)),
+            SetupOffer::Pending { until_ms } => Ok(json!({"until_ms": until_ms})),
+        }
+    }
+
+    /// Exports the whole store to a file in the data directory, for the caller to pick up.
+    async fn copy_store(&self, hold: bool) -> Result<Value, CommandError> {
+        let (store, failed) = (self.core.store(), |error| {
+            CommandError::new(ErrorCode::Store, error)
+        });
+        if hold {
+            registry::hold(&**store).await.map_err(failed)?;
+        }
+        let state = store.copy().await.map_err(failed)?;
+        let name = format!("{EXPORT_PREFIX}-{:016x}", rand::random::<u64>());
+        let (revision, destination) = (state.revision().0, self.directory.join(&name));
+        let archive = StoreArchive::new(self.core.metadata.id(), state);
+        let path = destination.clone();
+        let writing = tokio::task::spawn_blocking(move || write_archive(&archive, &path)).await;
+        let written = writing.map_err(std::io::Error::other).flatten();
+        written.map_err(|error| {
+            CommandError::new(
+                ErrorCode::DirectoryUnusable,
+                format!("`{}`: {error}", destination.display()),
+            )
+        })?;
+        Ok(json!({"file": name, "revision": revision}))
+    }
+
+    /// Pins the log's files and lists them. The hold expires, because the caller may disappear
+    /// without releasing it.
+    fn hold_log(&self) -> Result<Value, CommandError> {
+        let snapshot = self.core.log.snapshot();
+        let files = snapshot
+            .files()
+            .iter()
+            .map(|file| json!({"name": file.name, "bytes": file.bytes, "length": file.length}));
+        let files: Vec<_> = files.collect();
+        let hold = self.holds.hold(snapshot).ok_or_else(|| {
+            let message = "too many backups of this node are in progress";
+            CommandError::new(ErrorCode::Control, message)
+        })?;
+        let holds = self.holds.clone();
+        self.core.tasks.spawn("backup", async move {
+            tokio::time::sleep(HOLD_TIMEOUT).await;
+            if holds.release(hold) {
+                tracing::warn!(
+                    "the hold on the log files expired; the backup in progress will fail"
+                );
+            }
+        });
+        Ok(json!({"hold": hold, "files": files}))
+    }
+
+    /// Describes the cluster.
+    async fn cluster(&self) -> Result<Value, CommandError> {
+        let status = self.raft()?.status();
+        let cluster = members::cluster(&self.core).await;
+        let members: Vec<_> = status
+            .members
+            .iter()
+            .map(|member| {
+                json!({
+                    "id": hex(member.id), "name": member.name, "address": member.address,
+                    "voter": member.voter, "leader": member.leader,
+                    "silent_ms": member.silent.map(|silent| silent.as_millis() as u64),
+                    "matched": member.matched,
+                })
+            })
+            .collect();
+        Ok(json!({
+            "cluster": hex(status.cluster), "node": self.core.name, "term": status.term,
+            "applied": status.applied, "last_log": status.last_log, "snapshot": status.snapshot,
+            "members": members, "survives": cluster.survives,
+            "outlook": cluster.outlook(), "advice": cluster.advice(), "quorum_lost": cluster.is_quorum_lost(),
+        }))
+    }
+
+    /// Removes a member.
+    async fn remove(&self, name: &str) -> Result<Value, CommandError> {
+        let result = self.raft()?.remove(name).await;
+        result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        self.cluster().await
+    }
+
+    /// Promotes a member to voter.
+    async fn promote(&self, name: &str) -> Result<Value, CommandError> {
+        let result = self.raft()?.promote(name).await;
+        result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        self.cluster().await
+    }
+
+    /// Transfers leadership.
+    async fn transfer_leader(&self, to: Option<&str>) -> Result<Value, CommandError> {
+        let result = self.raft()?.transfer_leader(to).await;
+        result.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+        self.cluster().await
+    }
+
+    /// Lists the backlogs on this node's disk.
+    async fn backlogs(&self) -> Result<Value, CommandError> {
+        let mut rows = Vec::new();
+        for backlog in self.core.engine.backlogs() {
+            if backlog.messages() == 0 && !backlog.is_set_aside() {
+                continue;
+            }
+            let barred = self.is_declared_lost(&backlog).await?;
+            rows.push(json!({
+                "workflow": backlog.workflow, "stream": backlog.stream,
+                "messages": backlog.messages(), "set_aside": backlog.is_set_aside(), "barred": barred,
+            }));
+        }
+        Ok(Value::Array(rows))
+    }
+
+    /// Discards an orphaned backlog and its messages.
+    async fn discard_backlog(&self, stream: &str) -> Result<Value, CommandError> {
+        let backlog = self.find_orphaned(stream)?;
+        let messages = backlog.messages();
+        // Write the audit entry first, so that nothing is discarded without one.
+        let audit = AuditAction::of_node("backlog.discard")
+            .with("workflow", backlog.workflow.as_str())
+            .with("messages", messages);
+        let entry = audit.draft_of("stream", stream);
+        self.core
+            .registry()
+            .record(entry)
+            .await
+            .map_err(store_error)?;
+        let discarded = self.core.engine.discard_stranded(&backlog.scope).await;
+        discarded.map_err(|error| CommandError::new(ErrorCode::Control, error))?;
+        self.clear_lost_marker(&backlog, None).await?;
+        Ok(json!({"stream": stream, "messages": messages}))
+    }
+
+    /// Allows a backlog that was declared lost to be drained after all.
+    async fn release_backlog(&self, stream: &str) -> Result<Value, CommandError> {
+        let backlog = self.find_orphaned(stream)?;
+        if !self.is_declared_lost(&backlog).await? {
+            let message =
+                format!("`{stream}` was not declared lost, so it is drained automatically");
+            return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
+        }
+        let audit =
+            AuditAction::of_node("backlog.release").with("workflow", backlog.workflow.as_str());
+        let entry = audit.draft_of("stream", stream);
+        self.clear_lost_marker(&backlog, Some(entry)).await?;
+        Ok(json!({"stream": stream, "messages": backlog.messages()}))
+    }
+
+    fn find_orphaned(&self, stream: &str) -> Result<BufferBacklog, CommandError> {
+        let found = self.core.engine.backlogs().into_iter();
+        let mut found = found.filter(|backlog| backlog.stream == stream);
+        match found.next() {
+            Some(backlog) if backlog.is_set_aside() => Ok(backlog),
+            Some(backlog) => {
+                let workflow = &backlog.workflow;
+                let message = format!("`{stream}` is the active buffer of workflow `{workflow}`");
+                Err(CommandError::new(ErrorCode::NoSuchWorkflow, message))
+            }
+            None => {
+                let message = format!(
+                    "this node has no stream `{stream}`; run `hermod backlog list` to see its backlogs"
+                );
+                Err(CommandError::new(ErrorCode::NoSuchWorkflow, message))
+            }
+        }
+    }
+
+    async fn is_declared_lost(&self, backlog: &BufferBacklog) -> Result<bool, CommandError> {
+        let key = lost_marker_key(&backlog.workflow, &backlog.stream);
+        let found = self.core.store().get(&key, ReadConsistency::Latest).await;
+        found
+            .map(|object| object.is_some())
+            .map_err(|error| CommandError::new(ErrorCode::Store, error))
+    }
+
+    async fn clear_lost_marker(
+        &self,
+        backlog: &BufferBacklog,
+        entry: Option<AuditEntryDraft>,
+    ) -> Result<(), CommandError> {
+        let key = lost_marker_key(&backlog.workflow, &backlog.stream);
+        let mut transaction = StoreTransaction::new().delete(key, ObjectPrecondition::Any);
+        transaction.entries.extend(entry);
+        let result = self.core.registry().commit(transaction).await;
+        result.map(drop).map_err(store_error)
+    }
+
+    fn raft(&self) -> Result<&RaftStore, CommandError> {
+        self.core.metadata.raft.as_deref().ok_or_else(|| {
+            CommandError::new(
+                ErrorCode::Store,
+                "this node uses a shared database, which has no cluster members",
+            )
+        })
+    }
+}
+
+fn store_error(error: registry::RegistryError) -> CommandError {
+    CommandError::new(ErrorCode::Store, error)
+}

@@ -1,0 +1,257 @@
+//! Records this node's metrics history and events, and queries those of other nodes.
+
+use std::{sync::Arc, time::Duration};
+
+use hermod_api::platform::{
+    EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, PlatformError,
+};
+use hermod_engine::{Workflow, WorkflowRunState};
+use hermod_history::{
+    HistoryEvent, HistoryEventKind, HistoryRecorder, HistoryStore, HistoryStoreError,
+    MetricResolution, MetricsTimeSeries, ObservedOutage, SinkCounterSample, WorkflowCounterSample,
+    WorkflowStartRecord,
+};
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::handler::NodeRequestHandler;
+use crate::platform::{
+    cluster::rpc::NodeRuntimeRequest,
+    context::{PlatformContext, history_store::NodeHistoryRequest},
+    scheduler::worker,
+};
+
+/// Interval between recorded samples while everything is healthy.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Precision of the recorded time at which a node was killed, and at which an outage ended. The
+/// latter applies only to nodes with few workflows, because sampling many this often is too
+/// expensive.
+const TICK: Duration = Duration::from_secs(1);
+const FAST_SAMPLING_WORKFLOWS_MAX: usize = 100;
+
+/// Interval between downsampling old metrics and deleting the oldest.
+const COMPACTION_INTERVAL: Duration = Duration::from_mins(1);
+
+/// Samples and records the local workflows until `stop` is cancelled.
+pub(crate) async fn run(
+    core: Arc<PlatformContext>,
+    worker: Option<worker::WorkerHandle>,
+    stop: CancellationToken,
+) {
+    let history = &core.history;
+    // The node keeps working even if the history database cannot be opened.
+    let store = loop {
+        match history.open().await {
+            Ok(store) => break store,
+            // I8: recording resumes once there is disk space.
+            Err(_) if history.is_disk_full() => {
+                if stop
+                    .run_until_cancelled(sleep(SAMPLE_INTERVAL))
+                    .await
+                    .is_none()
+                {
+                    return;
+                }
+            }
+            Err(error) => {
+                return tracing::error!(%error, "cannot open the history database; history is disabled");
+            }
+        }
+    };
+    let mut sampler = HistorySampler {
+        recorder: HistoryRecorder::new(&core.name),
+        running: Vec::new(),
+        core: core.clone(),
+        worker,
+        is_failing: false,
+    };
+    sampler.record_startup(store);
+    let (mut last_sample, mut last_compaction) = (None, None);
+    loop {
+        let is_stopping = stop.is_cancelled();
+        let is_due = |last: Option<Instant>, every| last.is_none_or(|at| at.elapsed() >= every);
+        if is_stopping || sampler.needs_fast_sampling() || is_due(last_sample, SAMPLE_INTERVAL) {
+            last_sample = Some(Instant::now());
+            sampler.sample(history.take_started());
+            sampler.flush(store).await;
+        } else if let Err(error) = store.lives(sampler.core.store().now_ms()).await {
+            // Report only errors: a successful heartbeat does not prove that other writes work.
+            sampler.log_outcome(Err(error));
+        }
+        if is_stopping {
+            break;
+        }
+        if is_due(last_compaction, COMPACTION_INTERVAL) {
+            last_compaction = Some(Instant::now());
+            sampler.log_outcome(store.coarsen().await);
+            sampler.log_outcome(store.forget(sampler.core.store().now_ms()).await);
+        }
+        stop.run_until_cancelled(sleep(TICK)).await;
+    }
+    sampler.log_outcome(store.close(sampler.core.store().now_ms()).await);
+}
+
+/// The state carried from one sample to the next.
+struct HistorySampler {
+    core: Arc<PlatformContext>,
+    worker: Option<worker::WorkerHandle>,
+    recorder: HistoryRecorder,
+    /// Workflows to sample. Each stays until it has been sampled once after ending.
+    running: Vec<Workflow>,
+    /// Whether the last write failed, which has already been logged.
+    is_failing: bool,
+}
+
+impl HistorySampler {
+    /// Records the node's start, and how long it was down.
+    fn record_startup(&mut self, store: &HistoryStore) {
+        let now_ms = self.core.store().now_ms();
+        let event = match store.before() {
+            None => HistoryEvent::at(now_ms, HistoryEventKind::NodeStarted),
+            Some((alive_ms, has_stopped)) => {
+                let mut event =
+                    HistoryEvent::since(alive_ms.min(now_ms), HistoryEventKind::NodeAway);
+                event.until_ms = Some(now_ms);
+                event.because(if has_stopped { "stopped" } else { "killed" })
+            }
+        };
+        self.recorder.happened(event);
+    }
+
+    /// Returns whether to sample at every tick, to record the end of an outage promptly.
+    fn needs_fast_sampling(&self) -> bool {
+        self.running.len() <= FAST_SAMPLING_WORKFLOWS_MAX && self.recorder.waits_for_an_end()
+    }
+
+    fn sample(&mut self, arrivals: Vec<(WorkflowStartRecord, Workflow)>) {
+        for (arrival, workflow) in arrivals {
+            self.recorder.arrived(arrival);
+            self.running.push(workflow);
+        }
+        // In start order, so that the later of two runs of a workflow takes precedence.
+        let samples: Vec<_> = self
+            .running
+            .iter()
+            .map(|one| self.sample_workflow(one))
+            .collect();
+        self.running.retain(|workflow| {
+            let state = workflow.state();
+            !matches!(
+                state,
+                WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
+            )
+        });
+        let failing = self.worker.as_ref().map(worker::WorkerHandle::failing);
+        let space = self.core.log.space().ok();
+        let disk = space.map_or((0, 0), |space| (space.available_bytes, space.total_bytes));
+        let now_ms = self.core.store().now_ms();
+        let failing = failing.unwrap_or_default();
+        self.recorder.look(now_ms, &samples, &failing, disk);
+    }
+
+    fn sample_workflow(&self, workflow: &Workflow) -> WorkflowCounterSample {
+        let (status, metrics) = (workflow.status(), self.core.engine.metrics());
+        let totals = workflow.totals(metrics);
+        let sinks = status.sinks.iter().zip(&totals.sinks);
+        WorkflowCounterSample {
+            id: status.id.to_string(),
+            source: status.source.id.to_string(),
+            epoch: status.epoch,
+            taken: totals.taken,
+            dead_letters: totals.dead_letters,
+            errors: totals.errors,
+            latency: ((totals.latency_seconds * 1e6) as u64, totals.batches),
+            trouble: status.source.trouble.as_ref().map(to_history_problem),
+            no_room: status
+                .reason
+                .filter(|_| status.state == WorkflowRunState::Running),
+            sinks: sinks
+                .map(|(sink, (delivered, errors))| SinkCounterSample {
+                    id: sink.id.to_string(),
+                    delivered: *delivered,
+                    errors: *errors,
+                    waiting: sink.backlog,
+                    oldest_ms: sink.oldest_ms.map(i64::cast_unsigned),
+                    trouble: sink.trouble.as_ref().map(to_history_problem),
+                })
+                .collect(),
+        }
+    }
+
+    async fn flush(&mut self, store: &HistoryStore) {
+        let pending = self.recorder.news();
+        let result = store.keep(self.core.store().now_ms(), &pending).await;
+        if result.is_err() {
+            self.recorder.take_back(pending);
+        }
+        self.log_outcome(result);
+    }
+
+    /// Logs once when writes start failing, and once when they recover.
+    fn log_outcome(&mut self, result: Result<(), HistoryStoreError>) {
+        let is_failing = result.is_err();
+        match result {
+            Err(error) if !self.is_failing => {
+                tracing::warn!(%error, "cannot record history; retrying");
+            }
+            Ok(()) if self.is_failing => tracing::info!("history recording resumed"),
+            _ => {}
+        }
+        self.is_failing = is_failing;
+    }
+}
+
+fn to_history_problem(problem: &hermod_engine::OngoingError) -> ObservedOutage {
+    ObservedOutage {
+        since_ms: problem.since_ms.cast_unsigned(),
+        reason: problem.reason.clone(),
+        failures: problem.failures,
+    }
+}
+
+/// Returns the metrics history, merged across all nodes.
+pub(crate) async fn metrics(
+    handler: &NodeRequestHandler,
+    query: &MetricsHistoryQuery,
+) -> Result<MetricsHistoryResponse, PlatformError> {
+    let (from_ms, until_ms) = (query.from_ms, query.until_ms);
+    let resolution = MetricResolution::of(from_ms, until_ms, handler.core.store().now_ms());
+    let request = NodeHistoryRequest::Course {
+        scope: query.scope.clone(),
+        from_ms,
+        until_ms,
+        grain: resolution,
+    };
+    let node = query.node.as_deref();
+    let work = NodeRuntimeRequest::History(request);
+    let (responses, nodes) = handler.broadcast::<MetricsTimeSeries>(node, work).await?;
+    let mut series = MetricsTimeSeries::empty(from_ms, until_ms, resolution);
+    for (_, part) in responses {
+        series.add(&part, &query.scope);
+    }
+    Ok(MetricsHistoryResponse {
+        course: series,
+        nodes,
+    })
+}
+
+/// Returns the events of all nodes.
+pub(crate) async fn events(
+    handler: &NodeRequestHandler,
+    query: &EventQuery,
+) -> Result<EventHistoryResponse, PlatformError> {
+    let request = NodeHistoryRequest::Events {
+        workflow: query.workflow.clone(),
+        from_ms: query.from_ms,
+        until_ms: query.until_ms,
+        limit: query.limit,
+    };
+    let work = NodeRuntimeRequest::History(request);
+    let (responses, nodes) = handler.broadcast::<Vec<HistoryEvent>>(None, work).await?;
+    let data = responses
+        .into_iter()
+        .flat_map(|(_, events)| events)
+        .collect();
+    Ok(EventHistoryResponse { data, nodes })
+}

@@ -1,0 +1,202 @@
+//! The sources and sinks of a provisioned workflow: their IDs in the store, and their secrets.
+
+use hermod_api::{platform::ConnectorDirection, secret_pointers};
+use hermod_storage::{
+    Kind, ObjectKey, Revision,
+    registry::{ConnectorReferences, auxiliary_sinks, lookup_sources, rename_member},
+};
+use serde_json::{Map, Value, json};
+
+use super::{ProvisionError, object};
+use crate::platform::{context::PlatformContext, documents::catalog};
+
+/// A source or sink as it should be stored, with secrets not yet encrypted.
+pub(super) struct ProvisionedConnection {
+    /// The part of the document: `sources/ID` or `sinks/ID`, with the ID used in the document.
+    pub(super) part: String,
+    /// The definition as written in the document.
+    pub(super) declared: Value,
+    pub(super) key: ObjectKey,
+    pub(super) document: Map<String, Value>,
+    direction: ConnectorDirection,
+}
+
+/// Reads a bundle's sources and sinks, and rewrites the workflow's references to their IDs in the
+/// store.
+pub(super) async fn read(
+    core: &PlatformContext,
+    bundle: &Value,
+    workflow: &mut Map<String, Value>,
+    before: Option<&Map<String, Value>>,
+) -> Result<Vec<ProvisionedConnection>, ProvisionError> {
+    let referenced = before.map(ConnectorReferences::of).unwrap_or_default();
+    let mut connections: Vec<ProvisionedConnection> = Vec::new();
+    let mut renamed = Vec::new();
+    for (side, kind, direction) in [
+        ("sources", Kind::Source, ConnectorDirection::Source),
+        ("sinks", Kind::Sink, ConnectorDirection::Sink),
+    ] {
+        let listed = bundle.get(side).and_then(Value::as_array);
+        for declared in listed.into_iter().flatten() {
+            let mut document = object(Some(declared));
+            let id = text(&document, "id").to_owned();
+            let sides = (kind, direction);
+            let scoped_id =
+                scoped_id_if_needed(core, sides, workflow, &document, &referenced).await?;
+            if let Some(scoped_id) = &scoped_id {
+                rename(workflow, kind, &id, scoped_id);
+                if kind == Kind::Sink {
+                    renamed.push((id.clone(), scoped_id.clone()));
+                }
+                document.insert("id".to_owned(), scoped_id.as_str().into());
+            }
+            let part = format!("{side}/{id}");
+            let key = ObjectKey::new(kind, scoped_id.unwrap_or(id));
+            let existing = core.registry().latest(kind, &key.id).await?;
+            let existing = existing.as_ref().map(|existing| &existing.document);
+            core.complete_new(direction, &mut document, existing);
+            connections.push(ProvisionedConnection {
+                part,
+                declared: declared.clone(),
+                key,
+                document,
+                direction,
+            });
+        }
+    }
+    for connection in connections
+        .iter_mut()
+        .filter(|one| one.key.kind == Kind::Sink)
+    {
+        for (from, to) in &renamed {
+            rename_member(&mut connection.document, from, to);
+        }
+    }
+    Ok(connections)
+}
+
+/// Resolves ID collisions. Source and sink IDs are local to a document but global in the store. If
+/// another workflow uses the ID for a different source or sink, returns the ID prefixed with this
+/// workflow's.
+async fn scoped_id_if_needed(
+    core: &PlatformContext,
+    (kind, direction): (Kind, ConnectorDirection),
+    workflow: &Map<String, Value>,
+    document: &Map<String, Value>,
+    referenced: &ConnectorReferences,
+) -> Result<Option<String>, ProvisionError> {
+    let (workflow, id) = (text(workflow, "id"), text(document, "id"));
+    let (key, scoped_id) = (ObjectKey::new(kind, id), format!("{workflow}.{id}"));
+    if referenced.names(&ObjectKey::new(kind, scoped_id.as_str())) {
+        // Once assigned, the ID never changes, because cursors are keyed by it.
+        return Ok(Some(scoped_id));
+    }
+    let Some((_, existing)) = stored(core, &key).await? else {
+        return Ok(None);
+    };
+    let others = core.registry().users_of(&key).await?;
+    let is_taken = others.iter().any(|other| other != workflow);
+    let mut document = document.clone();
+    core.complete_new(direction, &mut document, existing.as_object());
+    Ok(
+        (is_taken && !referenced.names(&key) && existing != Value::Object(document))
+            .then_some(scoped_id),
+    )
+}
+
+/// Rewrites a workflow's references to a source or sink.
+fn rename(workflow: &mut Map<String, Value>, kind: Kind, from: &str, to: &str) {
+    let lookups = lookup_sources(workflow).filter(|(_, id)| kind == Kind::Source && *id == from);
+    let lookups: Vec<usize> = lookups.map(|(index, _)| index).collect();
+    let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
+    for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
+        if text(node, "type") == kind.as_str() && text(node, "ref_id") == from {
+            node.insert("ref_id".to_owned(), to.into());
+        }
+    }
+    for index in lookups {
+        let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
+        if let Some(source) =
+            nodes.and_then(|nodes| nodes.get_mut(index)?.pointer_mut("/config/source"))
+        {
+            *source = to.into();
+        }
+    }
+    let auxiliary = auxiliary_sinks(workflow).filter(|(_, id)| kind == Kind::Sink && *id == from);
+    let auxiliary: Vec<_> = auxiliary.map(|(keys, _)| keys).collect();
+    for keys in auxiliary {
+        let (last, before) = keys.split_last().unwrap_or((&"", &[]));
+        let mut found = Some(&mut *workflow);
+        for key in before {
+            found = found.and_then(|object| object.get_mut(*key)?.as_object_mut());
+        }
+        if let Some(object) = found {
+            object.insert((*last).to_owned(), to.into());
+        }
+    }
+}
+
+/// Returns a stored source or sink, with secrets decrypted.
+pub(super) async fn stored(
+    core: &PlatformContext,
+    key: &ObjectKey,
+) -> Result<Option<(Revision, Value)>, ProvisionError> {
+    let Some(existing) = core.registry().latest(key.kind, &key.id).await? else {
+        return Ok(None);
+    };
+    let decrypted = core.decrypt_document(key, Value::Object(existing.document));
+    Ok(Some((
+        existing.version,
+        decrypted.map_err(ProvisionError::Secret)?,
+    )))
+}
+
+impl ProvisionedConnection {
+    /// Returns the document with its secrets encrypted (I10). References to external secrets are
+    /// unchanged.
+    pub(super) fn encrypted(
+        &self,
+        core: &PlatformContext,
+    ) -> Result<Map<String, Value>, ProvisionError> {
+        let key = core.key.get().ok_or(ProvisionError::NoKey)?;
+        let mut document = self.document.clone();
+        if let Some(config) = document.get_mut("config") {
+            let secrets = self.secrets(config);
+            key.seal_at(config, secrets, &self.key.to_string())
+                .map_err(|error| ProvisionError::Secret(format!("a secret {error}")))?;
+        }
+        Ok(document)
+    }
+
+    /// Redacts a document of this source or sink for the audit log (I10).
+    pub(super) fn redacted(&self, document: &Value) -> Value {
+        let mut document = document.clone();
+        if let Some(config) = document.get_mut("config") {
+            for pointer in self.secrets(config) {
+                if let Some(secret) = config.pointer_mut(&pointer) {
+                    *secret = json!({"$secret": "set"});
+                }
+            }
+        }
+        document
+    }
+
+    /// Returns JSON pointers to the secrets in a configuration.
+    fn secrets(&self, config: &Value) -> Vec<String> {
+        let schema = catalog::schema(self.direction, text(&self.document, "type"));
+        let pointers = schema.map_or_else(Vec::new, |schema| secret_pointers(schema, config));
+        let is_secret = |pointer: &String| match config.pointer(pointer) {
+            None | Some(Value::Null) => false,
+            Some(Value::String(text)) => !text.is_empty() && !text.starts_with("${"),
+            Some(_) => true,
+        };
+        pointers.into_iter().filter(is_secret).collect()
+    }
+}
+
+fn text<'a>(document: &'a Map<String, Value>, name: &str) -> &'a str {
+    document
+        .get(name)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+}

@@ -1,0 +1,128 @@
+//! Lists and resends the messages retained in this node's buffers.
+
+use hermod_api::platform::{
+    BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery, MessageView,
+    PlatformError, PlatformErrorKind, ResendMessagesRequest, ResendMessagesResponse,
+};
+use hermod_engine::{BrowseFilter, LogError, MessagePreview, ResendRequest, browse};
+
+use crate::platform::context::PlatformContext;
+
+/// Maximum payload length in a list.
+const PREVIEW_BYTES: usize = 4_000;
+
+/// Returns the messages in a workflow's buffer on this node.
+pub(crate) async fn list_local(
+    core: &PlatformContext,
+    workflow: &str,
+    query: &MessageQuery,
+) -> Result<BufferedMessagePage, PlatformError> {
+    let filter = BrowseFilter {
+        before: query.before,
+        from_ms: query.from_ms.map(u64::cast_signed),
+        until_ms: query.until_ms.map(u64::cast_signed),
+        contains: query.contains.clone(),
+        limit: query.limit,
+        is_whole: query.is_whole,
+    };
+    let (log, id) = (core.log.clone(), workflow.to_owned());
+    // Blocks on disk I/O.
+    let found = tokio::task::spawn_blocking(move || browse(&log, &id, &filter)).await;
+    let found = found
+        .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
+    let Some(found) = found else {
+        return Ok(BufferedMessagePage::default());
+    };
+    let contains = query.contains.as_deref().unwrap_or_default();
+    let messages = found
+        .messages
+        .into_iter()
+        .map(|retained| BufferedMessageView {
+            node: core.name.clone(),
+            seq: retained.seq,
+            epoch: found.epoch,
+            message: MessageView::of(&retained.message).masked(),
+        });
+    // I10: masked values must not be discoverable through search either.
+    let messages = messages.filter(|retained| retained.message.holds(contains));
+    let messages = messages.map(|retained| {
+        if query.is_whole {
+            retained
+        } else {
+            truncate_payload(retained)
+        }
+    });
+    Ok(BufferedMessagePage {
+        data: messages.collect(),
+        parts: vec![BufferScanPosition {
+            node: core.name.clone(),
+            next: found.next,
+            first: Some(found.first),
+            oldest_ms: found.oldest_ms.map(i64::cast_unsigned),
+        }],
+        nodes: Vec::new(),
+    })
+}
+
+/// Truncates the payload for display in a list.
+fn truncate_payload(mut retained: BufferedMessageView) -> BufferedMessageView {
+    let payload = &mut retained.message.payload;
+    let end = payload.floor_char_boundary(PREVIEW_BYTES);
+    let omitted = payload.len() - end;
+    if omitted > 0 {
+        payload.truncate(end);
+        *retained.message.truncated.get_or_insert(0) += omitted as u64;
+    }
+    retained
+}
+
+/// Resends retained messages of a locally running workflow.
+pub(crate) async fn resend(
+    core: &PlatformContext,
+    workflow: &str,
+    request: &ResendMessagesRequest,
+) -> Result<ResendMessagesResponse, PlatformError> {
+    let conflict = |message: &str| PlatformError::new(PlatformErrorKind::Conflict, message);
+    let running = core.engine.workflow(workflow);
+    let running = running.filter(super::taps::is_running);
+    let running = running.ok_or_else(|| conflict("the workflow is not running"))?;
+    let all_sinks: Vec<_> = running
+        .plan()
+        .written()
+        .map(|sink| sink.id.clone())
+        .collect();
+    let unknown = request
+        .sinks
+        .iter()
+        .find(|id| !all_sinks.iter().any(|sink| **sink == ***id));
+    if let Some(unknown) = unknown {
+        let message = format!("the workflow has no sink `{unknown}`");
+        return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
+    }
+    let resend = ResendRequest {
+        seqs: (request.from, request.until),
+        contains: request.contains.clone(),
+        sinks: if request.sinks.is_empty() {
+            all_sinks
+        } else {
+            request.sinks.iter().map(|id| id.as_str().into()).collect()
+        },
+    };
+    // Match exactly the messages that a search for this text lists (I10).
+    let matches_text =
+        |message: &MessagePreview, text: &str| MessageView::of(message).masked().holds(text);
+    match running.send_again(&core.log, &resend, matches_text).await {
+        Ok(Some((sent, next))) => Ok(ResendMessagesResponse { sent, next }),
+        Ok(None) => Err(conflict(
+            "the workflow uses an in-memory buffer, which retains no messages",
+        )),
+        Err(error @ LogError::Full(_)) => Err(PlatformError::new(
+            PlatformErrorKind::Unavailable,
+            error.to_string(),
+        )),
+        Err(error) => Err(PlatformError::new(
+            PlatformErrorKind::Unknown,
+            error.to_string(),
+        )),
+    }
+}

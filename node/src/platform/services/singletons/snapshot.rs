@@ -1,0 +1,134 @@
+//! Builds the cluster snapshot that alert rules are evaluated against.
+
+use std::collections::BTreeMap;
+
+use hermod_alerts::{
+    BlockedConnector, NodeObservation, PlatformSnapshot, SlotRetention, WorkflowAlertStatus,
+    WorkflowObservation,
+};
+use hermod_api::platform::{
+    ConnectorOutageStatus, WorkflowState,
+    extended::{ExtendedSourceState, ExtendedWorkflowStatus},
+};
+use hermod_storage::{Kind, ReadConsistency, registry};
+use serde_json::Value;
+
+use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
+use crate::platform::{cluster::members, context::PlatformContext, scheduler::cluster_status};
+
+/// A node counts as up if it was heard from within this many milliseconds.
+const UNRESPONSIVE_AFTER_MS: u64 = 10_000;
+
+/// Takes a snapshot of all workflows and nodes.
+pub(super) async fn take(
+    core: &PlatformContext,
+) -> Result<PlatformSnapshot, registry::RegistryError> {
+    let mut statuses = cluster_status::reported(core, None).await;
+    cluster_status::explain_unassigned(core, &mut statuses, None).await;
+    let workflows = statuses.into_values();
+    let workflows = workflows.map(|reported| workflow_snapshot(reported.status));
+    Ok(PlatformSnapshot {
+        now_ms: core.store().now_ms(),
+        workflows: workflows.collect(),
+        nodes: nodes(core).await?,
+    })
+}
+
+fn workflow_snapshot(status: ExtendedWorkflowStatus) -> WorkflowObservation {
+    let reason = status.reason.clone().unwrap_or_default();
+    let health = match status.state {
+        WorkflowState::Failed => WorkflowAlertStatus::Failed(reason),
+        WorkflowState::Waiting | WorkflowState::Probing | WorkflowState::Unknown => {
+            WorkflowAlertStatus::Waits(reason)
+        }
+        WorkflowState::Running
+        | WorkflowState::Draining
+        | WorkflowState::Stopped
+        | WorkflowState::Completed => WorkflowAlertStatus::Well,
+    };
+    // Problems left over from before a workflow stopped are irrelevant.
+    let has_ended = matches!(
+        status.state,
+        WorkflowState::Stopped | WorkflowState::Completed
+    );
+    let source = status.source.as_ref().filter(|_| !has_ended);
+    let sinks = status.sinks.iter().filter(|_| !has_ended);
+    let problems = source.map(|source| ("source", &source.id, &source.trouble));
+    let problems = problems
+        .into_iter()
+        .chain(sinks.clone().map(|sink| ("sink", &sink.id, &sink.trouble)));
+    let waiting = sinks.filter(|sink| sink.backlog > 0);
+    WorkflowObservation {
+        blocked: problems.filter_map(blocked).collect(),
+        oldest_ms: waiting.filter_map(|sink| sink.oldest_ms).min(),
+        slots: source.map(slots).unwrap_or_default(),
+        id: status.workflow,
+        standing: health,
+        dead_letters: status.dead_letters,
+    }
+}
+
+fn blocked(
+    (what, id, problem): (&str, &String, &Option<ConnectorOutageStatus>),
+) -> Option<BlockedConnector> {
+    let problem = problem.as_ref()?;
+    Some(BlockedConnector {
+        what: format!("{what} `{id}`"),
+        since_ms: problem.blocked_since_ms,
+        reason: problem.blocked.clone(),
+    })
+}
+
+/// Reads how much WAL the source database retains for its replication slots.
+fn slots(source: &ExtendedSourceState) -> Vec<SlotRetention> {
+    let report = source.more.report.as_ref();
+    let gauges = report.and_then(|report| report.get("gauges")?.as_array());
+    let retained = gauges.into_iter().flatten().filter_map(|gauge| {
+        let is_slot = gauge.get("name").and_then(Value::as_str) == Some("retained_bytes");
+        let bytes = gauge.get("value")?.as_f64()?;
+        is_slot.then(|| SlotRetention {
+            source: source.id.clone(),
+            bytes: bytes as u64,
+        })
+    });
+    retained.collect()
+}
+
+async fn nodes(core: &PlatformContext) -> Result<Vec<NodeObservation>, registry::RegistryError> {
+    let now_ms = core.store().now_ms();
+    let mut nodes: BTreeMap<String, NodeObservation> = BTreeMap::new();
+    let mut record_heartbeat = |name: &str, at_ms: u64| {
+        let node = nodes.entry(name.to_owned()).or_default();
+        name.clone_into(&mut node.name);
+        node.silent_since_ms = Some(at_ms).filter(|_| now_ms >= at_ms + UNRESPONSIVE_AFTER_MS);
+    };
+    for (_, worker) in core.registry().workers().await? {
+        // A worker that shut down cleanly is not reported as missing.
+        if let Some(seen_ms) = worker.seen_ms {
+            record_heartbeat(&worker.name, seen_ms);
+        }
+    }
+    if core.metadata.raft.is_some() {
+        for member in members::cluster(core).await.members {
+            if let (true, Some(ago)) = (member.voter, member.heard_ms_ago) {
+                record_heartbeat(&member.name, now_ms.saturating_sub(ago));
+            }
+        }
+    }
+    let vitals = core
+        .registry()
+        .below(Kind::Setting, PREFIX, ReadConsistency::Local);
+    for object in vitals.await? {
+        let Ok(vitals) = serde_json::from_slice::<VitalsReport>(&object.document) else {
+            continue;
+        };
+        if now_ms < object.changed_ms + STALE_AFTER_MS {
+            let node = nodes.entry(vitals.name.clone()).or_default();
+            node.name = vitals.name;
+            node.disk_percent = vitals.disk_percent;
+            node.quota_percent = vitals.quota_percent;
+            node.certificate_ends_ms = vitals.certificate_ends_ms;
+        }
+    }
+    Ok(nodes.into_values().collect())
+}

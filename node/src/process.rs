@@ -1,0 +1,7 @@
+//! Process-wide concerns: shutdown signals, configuration reloads, protected files and variables,
+//! and telemetry export.
+
+pub(crate) mod protection;
+pub(crate) mod reload;
+pub(crate) mod signals;
+pub(crate) mod telemetry;
