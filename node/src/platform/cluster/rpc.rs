@@ -13,10 +13,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::peers::{self, PeerNode, REQUEST_TIMEOUT};
 use crate::{
     admin::dead_letters,
-    platform::{
-        
-        context::{PlatformContext, history_store::NodeHistoryRequest},
-    },
+    platform::context::{PlatformContext, history_store::NodeHistoryRequest},
 };
 
 /// A request about a node's local data.

@@ -87,9 +87,8 @@ async fn leased_workflows(core: &PlatformContext, only: Option<&[&str]>) -> Hash
         None => core.store().leases(ReadConsistency::Local).await,
     };
     let leases = leases.unwrap_or_default().into_iter();
-    let leased = leases.filter(|lease| lease.live_owner(now_ms).is_some());
-    leased
-        .filter_map(|lease| Some(workflow_id_from_lease(&lease.name)?.to_owned()))
+    let live = leases.filter(|lease| lease.live_owner(now_ms).is_some());
+    live.filter_map(|lease| Some(workflow_id_from_lease(&lease.name)?.to_owned()))
         .collect()
 }
 

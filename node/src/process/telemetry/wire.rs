@@ -7,7 +7,7 @@ use prost::{Message, Oneof};
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct AnyValue {
-    #[prost(oneof = "value::Value", tags = "1, 3")]
+    #[prost(oneof = "value::AnyValueKind", tags = "1, 3")]
     pub(super) value: Option<value::AnyValueKind>,
 }
 
@@ -134,7 +134,7 @@ pub(super) struct OtlpMetric {
     pub(super) name: String,
     #[prost(string, tag = "2")]
     pub(super) description: String,
-    #[prost(oneof = "data::Data", tags = "5, 7, 9")]
+    #[prost(oneof = "data::OtlpMetricData", tags = "5, 7, 9")]
     pub(super) data: Option<data::OtlpMetricData>,
 }
 

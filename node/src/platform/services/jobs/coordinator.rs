@@ -213,14 +213,14 @@ impl JobCoordinator {
                 }
             }
             self.save_if_due().await;
-            if let Err(halt) = self.check_stop() {
+            if let Err(reason) = self.check_stop() {
                 let since = *halted.get_or_insert_with(Instant::now);
                 if since.elapsed() >= GRACE {
                     let note = format!(
                         "the work in progress on node `{node}` when the job ended is not counted"
                     );
                     self.notes.push(note);
-                    return Err(halt);
+                    return Err(reason);
                 }
             }
         }
