@@ -243,7 +243,7 @@ impl ApiClient {
         match &self.credentials {
             ClientCredentials::Anonymous => {}
             ClientCredentials::Token(token) => {
-                add(AUTHORIZATION, format!("Bearer {}", token.reveal()))?
+                add(AUTHORIZATION, format!("Bearer {}", token.reveal()))?;
             }
             ClientCredentials::Session { cookie, csrf } => {
                 add(COOKIE, cookie.reveal().to_owned())?;

@@ -135,8 +135,12 @@ async fn run(
     let raft = metadata.raft.as_ref().map(|raft| raft.id());
     let owner = identity::register_start(directory.path(), raft)?;
     let metrics = EngineMetrics::new();
-    let location = (directory.path(), config.data_quota);
-    log_metrics::register(metrics.registry(), &log, location);
+    log_metrics::register(
+        metrics.registry(),
+        &log,
+        directory.path(),
+        config.data_quota,
+    );
     let guid = config.worker_guid();
     let registration_error = |error| CommandError::new(ErrorCode::Configuration, error);
     logging::register_metrics(metrics.registry()).map_err(registration_error)?;
@@ -316,7 +320,7 @@ impl PlatformNode {
     fn spawn_housekeeping(&self, handler: &NodeRequestHandler) {
         let jobs = handler.jobs.clone();
         self.tasks.spawn("interrupted job cleanup", async move {
-            jobs.mark_interrupted().await
+            jobs.mark_interrupted().await;
         });
         let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("member compatibility levels", async move {
@@ -404,13 +408,19 @@ impl PlatformNode {
         frontend: FrontendResources,
     ) -> Result<NodeEndpoints, CommandError> {
         let (core, stop) = (&self.core, self.tasks.cancelled());
-        let views = (handler, self.view.clone());
-        let api = http_server::api(config, core, views, frontend, stop.clone())?;
+        let api = http_server::api(
+            config,
+            core,
+            handler,
+            self.view.clone(),
+            frontend,
+            stop.clone(),
+        )?;
         let gateway =
             worker_gateway::RemoteWorkerGateway::new(core.clone(), config, self.directory.path());
         let gateway = core.mode.has_api().then(|| Arc::new(gateway));
         let (server, endpoints) =
-            http_server::server(config, core, self.view.clone(), (api, gateway)).await?;
+            http_server::server(config, core, self.view.clone(), api, gateway).await?;
         let control = ControlListener::bind(&self.directory)?;
         self.tasks.spawn("http server", server.run(stop.clone()));
         if let Some(tls) = endpoints.tls.clone() {

@@ -69,8 +69,12 @@ async fn run(
     let log = data_log::open(data_log::options(config, &directory))?;
     let plan = plan(document, &log);
     let metrics = EngineMetrics::new();
-    let location = (directory.path(), config.data_quota);
-    log_metrics::register(metrics.registry(), &log, location);
+    log_metrics::register(
+        metrics.registry(),
+        &log,
+        directory.path(),
+        config.data_quota,
+    );
     let worker = logging::register_metrics(metrics.registry())
         .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;

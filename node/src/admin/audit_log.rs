@@ -36,6 +36,14 @@ const PENDING_BYTES_MAX: u64 = 1 << 20;
 /// Number of entries imported per transaction.
 const IMPORT_BATCH_LEN: usize = 200;
 
+/// The object that an audited action applies to.
+#[derive(Clone, Copy)]
+pub(crate) struct AuditObject<'a> {
+    pub(crate) kind: &'a str,
+    /// Empty if the kind alone identifies the object.
+    pub(crate) id: &'a str,
+}
+
 /// Records a local user's changes in the audit log.
 pub(crate) struct LocalAuditLog<'a> {
     /// UID of the user making the changes.
@@ -89,9 +97,10 @@ impl<'a> LocalAuditLog<'a> {
     pub(crate) async fn record(
         &self,
         action: &str,
-        (kind, id): (&str, &str),
+        object: AuditObject<'_>,
         details: Value,
     ) -> Result<(), CommandError> {
+        let AuditObject { kind, id } = object;
         let user = self.user();
         if !matches!(self.target, AuditLogTarget::Directory(_)) {
             tracing::info!(user, action, kind, id, %details, "change made outside the API");
@@ -242,7 +251,10 @@ mod tests {
         let directory = directory.path();
         let (audit_log, orders) = (
             LocalAuditLog::for_directory(directory),
-            ("workflow", "orders"),
+            AuditObject {
+                kind: "workflow",
+                id: "orders",
+            },
         );
         let details = json!({"seqs": "17 20-35", "letters": 17});
         audit_log

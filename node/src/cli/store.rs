@@ -99,7 +99,7 @@ pub(super) fn write_copy(config: &NodeConfig, to: &Path, hold: bool) -> Result<u
         .mode(0o600)
         .open(to)
         .map_err(io_failure(to))?;
-    let copied = copy(config, hold, (&mut file, to));
+    let copied = copy(config, hold, &mut file, to);
     if copied.is_err() {
         // Remove the incomplete file.
         fs::remove_file(to).map_err(io_failure(to))?;
@@ -108,11 +108,7 @@ pub(super) fn write_copy(config: &NodeConfig, to: &Path, hold: bool) -> Result<u
 }
 
 /// Has the node write an export, copies it to `to`, and returns its revision.
-fn copy(
-    config: &NodeConfig,
-    hold: bool,
-    (to, path): (&mut File, &Path),
-) -> Result<u64, CommandError> {
+fn copy(config: &NodeConfig, hold: bool, to: &mut File, path: &Path) -> Result<u64, CommandError> {
     let response = control::request_node(&config.data_dir, &ControlRequest::CopyStore { hold })?;
     let name = response["file"].as_str().unwrap_or_default();
     let from = config.data_dir.join(name);

@@ -63,7 +63,7 @@ pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandEr
     match arguments.output.output {
         CliOutputFormat::Table => output::line(format!("{passed} passed, {failed} failed")),
         CliOutputFormat::Json => {
-            output::json(&json!({"passed": passed, "failed": failed, "tests": results}))
+            output::json(&json!({"passed": passed, "failed": failed, "tests": results}));
         }
     }
     Ok(if failed == 0 {

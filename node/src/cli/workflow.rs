@@ -152,10 +152,10 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
             });
         }
         WorkflowCommand::Status { id, watch: false } => {
-            status::show(client_args, &client, id.as_deref())?
+            status::show(client_args, &client, id.as_deref())?;
         }
         WorkflowCommand::Status { id, watch: true } => {
-            status::watch(client_args, &client, id.as_deref())?
+            status::watch(client_args, &client, id.as_deref())?;
         }
         WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
         WorkflowCommand::Versions(named) => {

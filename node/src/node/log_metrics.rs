@@ -82,7 +82,7 @@ struct LogCollector {
 }
 
 /// Registers the log's metrics. The directory and the quota determine the available space.
-pub(crate) fn register(registry: &Registry, log: &Log, (directory, quota): (&Path, Option<u64>)) {
+pub(crate) fn register(registry: &Registry, log: &Log, directory: &Path, quota: Option<u64>) {
     let collector = LogCollector::new(log.clone(), directory.to_owned(), quota);
     let registered = collector.and_then(|collector| registry.register(Box::new(collector)));
     if let Err(error) = registered {

@@ -7,7 +7,7 @@ mod key;
 pub(crate) mod leases;
 mod loopback;
 mod raft;
-pub(crate) mod relay;
+mod relay;
 mod remote;
 mod server;
 mod shared;
@@ -172,7 +172,7 @@ impl NodeMetadata {
         let router = listener.map_or_else(Arc::<RpcRouter>::default, |listener| listener.router);
         let (store, raft, database): (Arc<dyn Store>, _, _) = match config.db_type.as_str() {
             "raft" => {
-                let options = raft::options(config, directory, name, (&channel, &address))?;
+                let options = raft::options(config, directory, name, &channel, address.as_deref())?;
                 // Workers come and go, so they must not count toward the quorum.
                 let raft = match config.mode.as_str() {
                     "worker" => RaftStore::open_without_vote(options).await,

@@ -9,7 +9,10 @@ use super::{
     request::LocalDeadLetterRequest,
     store::LocalDeadLetters,
 };
-use crate::{admin::audit_log::LocalAuditLog, error::CommandError};
+use crate::{
+    admin::audit_log::{AuditObject, LocalAuditLog},
+    error::CommandError,
+};
 
 /// Handles a request. Changes are recorded in the audit log before they are applied.
 pub(crate) async fn handle_request(
@@ -43,7 +46,14 @@ pub(crate) async fn handle_request(
     };
     let details = audit_details(&selection, count_selected(&queue, &selection)?);
     audit_log
-        .record(action, ("workflow", &workflow), details)
+        .record(
+            action,
+            AuditObject {
+                kind: "workflow",
+                id: &workflow,
+            },
+            details,
+        )
         .await?;
     Ok(json!(apply_change(&queue, &selection, action_kind).await?))
 }
@@ -64,7 +74,10 @@ async fn prepare_request(
         }
         LocalDeadLetterRequest::ReplayOne { workflow, seq, .. } => {
             let details = json!({"seqs": seq.to_string(), "letters": 1});
-            let workflow = ("workflow", workflow.as_str());
+            let workflow = AuditObject {
+                kind: "workflow",
+                id: workflow.as_str(),
+            };
             audit_log
                 .record("dead_letter.replay", workflow, details)
                 .await

@@ -23,8 +23,10 @@ use super::{
 /// Lists the dead letters of a workflow. Blocks on disk I/O.
 pub(super) fn list(
     queue: Option<WorkflowDeadLetters>,
-    (node, count_cache): (&str, &CauseCountCache),
-    (query, contains): (&DeadLetterQuery, Option<&str>),
+    node: &str,
+    count_cache: &CauseCountCache,
+    query: &DeadLetterQuery,
+    contains: Option<&str>,
 ) -> Result<NodeDeadLetterPage, PlatformError> {
     let mut page = NodeDeadLetterPage::default();
     let Some(WorkflowDeadLetters { id, letters, .. }) = queue else {

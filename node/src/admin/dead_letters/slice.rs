@@ -66,7 +66,8 @@ pub(crate) struct SliceOutcome {
 pub(crate) async fn process_slice(
     queue: Option<WorkflowDeadLetters>,
     selection: &DeadLetterSelection,
-    (change, more): (Option<DeadLetterChange>, &DeadLetterJobOptions),
+    change: Option<DeadLetterChange>,
+    more: &DeadLetterJobOptions,
     bounds: SliceBounds,
 ) -> Result<SliceOutcome, PlatformError> {
     let mut outcome = SliceOutcome::default();

@@ -94,8 +94,10 @@ impl LocalDeadLetters {
                 let page = self.read_blocking(move |store| {
                     list(
                         queue,
-                        (&store.node, &store.count_cache),
-                        (&query, contains.as_deref()),
+                        &store.node,
+                        &store.count_cache,
+                        &query,
+                        contains.as_deref(),
                     )
                 });
                 let page = page.await?;
@@ -164,7 +166,8 @@ async fn apply_to_selection(
     let outcome = process_slice(
         queue,
         selection,
-        (Some(change), &DeadLetterJobOptions::default()),
+        Some(change),
+        &DeadLetterJobOptions::default(),
         SliceBounds::ALL,
     )
     .await?;

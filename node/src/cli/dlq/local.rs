@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::{
-    operation::{DlqOperation, DlqSelection, expand_ranges},
+    operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
     view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
 };
 use crate::{
@@ -140,7 +140,16 @@ impl LocalDlq {
                     limit,
                     closed,
                 },
-            ) => return Ok(json!(self.list_all(workflows, (*from, *limit, *closed))?)),
+            ) => {
+                return Ok(json!(self.list_all(
+                    workflows,
+                    DlqPageRequest {
+                        from: *from,
+                        limit: *limit,
+                        closed: *closed
+                    }
+                )?));
+            }
             (None, several, _) => return Err(ambiguous_workflow(several, operation)),
         };
         match operation {
@@ -228,7 +237,11 @@ impl LocalDlq {
     fn list_all(
         &self,
         workflows: Vec<String>,
-        (from, limit, closed): (u64, u64, bool),
+        DlqPageRequest {
+            from,
+            limit,
+            closed,
+        }: DlqPageRequest,
     ) -> Result<DlqListPage, CommandError> {
         let mut all = DlqListPage::default();
         for workflow in workflows {

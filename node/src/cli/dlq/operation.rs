@@ -6,6 +6,16 @@ use hermod_api::ErrorCode;
 
 use crate::error::CommandError;
 
+/// Selects one page of a workflow's dead letters.
+#[derive(Clone, Copy)]
+pub(super) struct DlqPageRequest {
+    /// The first sequence number.
+    pub(super) from: u64,
+    pub(super) limit: u64,
+    /// Whether to include replayed and discarded dead letters.
+    pub(super) closed: bool,
+}
+
 /// An operation requested on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DlqOperation {

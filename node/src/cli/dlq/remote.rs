@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::{
     DlqFilterArgs, DlqJobArgs, job,
-    operation::{DlqOperation, DlqSelection, expand_ranges},
+    operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
     print,
 };
 use crate::{
@@ -52,7 +52,17 @@ pub(super) fn run(
                 closed,
             },
             [_, _, ..],
-        ) => return context.list_all(&workflows, (*from, *limit, *closed), format),
+        ) => {
+            return context.list_all(
+                &workflows,
+                DlqPageRequest {
+                    from: *from,
+                    limit: *limit,
+                    closed: *closed,
+                },
+                format,
+            );
+        }
         (_, found) => return Err(ambiguous_workflow(found)),
     };
     match operation {
@@ -127,7 +137,11 @@ impl RemoteDlq<'_> {
     fn list_all(
         &self,
         workflows: &[String],
-        (from, limit, closed): (u64, u64, bool),
+        DlqPageRequest {
+            from,
+            limit,
+            closed,
+        }: DlqPageRequest,
         format: CliOutputFormat,
     ) -> Result<(), CommandError> {
         let (mut data, mut total, mut nodes) = (Vec::new(), 0, Value::Null);
@@ -154,7 +168,7 @@ impl RemoteDlq<'_> {
                 &json!({"data": data, "total": total, "nodes": nodes, "workflows": counts}),
             ),
             CliOutputFormat::Table => {
-                output::line(format!("{total} matching in {} workflows", workflows.len()))
+                output::line(format!("{total} matching in {} workflows", workflows.len()));
             }
         }
         Ok(())

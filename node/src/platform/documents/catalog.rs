@@ -55,7 +55,8 @@ pub(crate) fn connectors() -> &'static [ConnectorDescriptor] {
             connector(
                 ConnectorDirection::Source,
                 &entry.spec,
-                (entry.schema(), entry.example()),
+                entry.schema(),
+                entry.example(),
                 guarantees,
             )
         });
@@ -72,7 +73,8 @@ pub(crate) fn connectors() -> &'static [ConnectorDescriptor] {
             connector(
                 ConnectorDirection::Sink,
                 &entry.spec,
-                (entry.schema(), entry.example()),
+                entry.schema(),
+                entry.example(),
                 guarantees,
             )
         });
@@ -83,7 +85,8 @@ pub(crate) fn connectors() -> &'static [ConnectorDescriptor] {
 fn connector(
     direction: ConnectorDirection,
     spec: &ConnectorSpec,
-    (schema, example): (Value, Value),
+    schema: Value,
+    example: Value,
     guarantees: Value,
 ) -> ConnectorDescriptor {
     ConnectorDescriptor {

@@ -311,7 +311,7 @@ pub(crate) async fn apply_pending_move(
             database::PREVIOUS_FILE
         ))
     })?;
-    let moved = copy(&source, (&previous, config), directory).await;
+    let moved = copy(&source, &previous, config, directory).await;
     source.close().await;
     let (from, to) = (&previous.db_type, &config.db_type);
     match moved {
@@ -336,7 +336,8 @@ pub(crate) async fn apply_pending_move(
 
 async fn copy(
     source: &NodeMetadata,
-    (previous, target): (&NodeConfig, &NodeConfig),
+    previous: &NodeConfig,
+    target: &NodeConfig,
     directory: &DataDir,
 ) -> Result<(), CommandError> {
     let path = directory.path();

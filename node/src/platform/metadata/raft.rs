@@ -8,7 +8,6 @@ use hermod_storage::{
     RaftOptions, RaftStore,
     channel::{NodeTlsIdentity, RpcChannel, RpcListener, RpcRouter, RpcTopic},
 };
-
 use zeroize::Zeroizing;
 
 use super::config_error;
@@ -102,10 +101,11 @@ pub(super) fn options(
     config: &NodeConfig,
     directory: &DataDir,
     name: &str,
-    (channel, address): (&Arc<dyn RpcChannel>, &Option<String>),
+    channel: &Arc<dyn RpcChannel>,
+    address: Option<&str>,
 ) -> Result<RaftOptions, CommandError> {
     let mut options = RaftOptions::new(store_dir(directory.path()), name, channel.clone());
-    options.address.clone_from(address);
+    options.address = address.map(str::to_owned);
     options.founders.clone_from(&config.peers);
     options.join.clone_from(&config.join);
     options.clock_skew_max = config.lease_ttl / 25;

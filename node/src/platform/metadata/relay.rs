@@ -14,13 +14,13 @@ use hermod_storage::channel::{
 
 /// A channel to all nodes: it uses the inbound connections of this node's remote workers, and the
 /// regular channel otherwise.
-pub(super) struct RelayChannel {
+pub(crate) struct RelayChannel {
     fallback: Arc<dyn RpcChannel>,
     connections: RwLock<HashMap<u64, Arc<RpcTunnelClient>>>,
 }
 
 impl RelayChannel {
-    pub(super) fn new(others: Arc<dyn RpcChannel>) -> Self {
+    pub(crate) fn new(others: Arc<dyn RpcChannel>) -> Self {
         let lines = RwLock::default();
         Self {
             fallback: others,
@@ -29,7 +29,7 @@ impl RelayChannel {
     }
 
     /// Registers a connection to a node, and waits until it closes.
-    pub(super) async fn register(&self, node: u64, line: RpcTunnelClient) {
+    pub(crate) async fn register(&self, node: u64, line: RpcTunnelClient) {
         let line = Arc::new(line);
         let lock = || {
             self.connections

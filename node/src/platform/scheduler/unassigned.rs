@@ -210,7 +210,8 @@ impl WorkerPool {
         &self,
         workflow: &str,
         pin: Result<Option<String>, PinConflict>,
-        (lease, has_local_state): (Option<&Lease>, bool),
+        lease: Option<&Lease>,
+        has_local_state: bool,
     ) -> UnassignedReason {
         match pin {
             Err(conflict) => return UnassignedReason::PinConflict(conflict),
@@ -323,7 +324,7 @@ pub(crate) async fn waiting_status(
             && !has_saved_state(core, id, &document).await;
         let lease = core.lease(id).await;
         let pin = pin(core, object).await;
-        pool.unassigned_reason(id, pin, (lease.as_ref(), has_local_state))
+        pool.unassigned_reason(id, pin, lease.as_ref(), has_local_state)
     };
     let mut status = super::status::new(id, WorkflowState::Waiting, pool.now_ms);
     if let Some(StoredWorkflowStatus { status: last, .. }) = reported {

@@ -2,7 +2,7 @@
 //! the only authorization.
 
 mod administrator;
-pub(crate) mod holds;
+mod holds;
 
 use std::{
     fs::File,
@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 
 use crate::{
     admin::{
-        audit_log::LocalAuditLog,
+        audit_log::{AuditObject, LocalAuditLog},
         control::{ControlHandler, ControlRequest},
         dead_letters,
     },
@@ -91,21 +91,30 @@ impl ControlHandler for PlatformControlHandler {
             ControlRequest::RenewSetup => self.renew_setup().await,
             ControlRequest::Cluster => self.cluster().await,
             ControlRequest::RemoveNode { name } => {
-                let node = ("node", name.as_str());
+                let node = AuditObject {
+                    kind: "node",
+                    id: name.as_str(),
+                };
                 audit_log
                     .record("cluster.remove", node, Value::Null)
                     .await?;
                 self.remove(&name).await
             }
             ControlRequest::Promote { name } => {
-                let node = ("node", name.as_str());
+                let node = AuditObject {
+                    kind: "node",
+                    id: name.as_str(),
+                };
                 audit_log
                     .record("cluster.promote", node, Value::Null)
                     .await?;
                 self.promote(&name).await
             }
             ControlRequest::TransferLeader { to } => {
-                let node = ("node", to.as_deref().unwrap_or_default());
+                let node = AuditObject {
+                    kind: "node",
+                    id: to.as_deref().unwrap_or_default(),
+                };
                 let action = "cluster.transfer_leader";
                 audit_log.record(action, node, Value::Null).await?;
                 self.transfer_leader(to.as_deref()).await
@@ -113,7 +122,14 @@ impl ControlHandler for PlatformControlHandler {
             ControlRequest::CopyStore { hold } => {
                 let document = json!({"hold": hold});
                 audit_log
-                    .record("store.export", ("store", ""), document)
+                    .record(
+                        "store.export",
+                        AuditObject {
+                            kind: "store",
+                            id: "",
+                        },
+                        document,
+                    )
                     .await?;
                 self.copy_store(hold).await
             }
@@ -123,13 +139,27 @@ impl ControlHandler for PlatformControlHandler {
                     .await
                     .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
                 audit_log
-                    .record("store.release", ("store", ""), Value::Null)
+                    .record(
+                        "store.release",
+                        AuditObject {
+                            kind: "store",
+                            id: "",
+                        },
+                        Value::Null,
+                    )
                     .await?;
                 Ok(Value::Null)
             }
             ControlRequest::HoldLog => {
                 audit_log
-                    .record("backup", ("node", ""), Value::Null)
+                    .record(
+                        "backup",
+                        AuditObject {
+                            kind: "node",
+                            id: "",
+                        },
+                        Value::Null,
+                    )
                     .await?;
                 self.hold_log()
             }

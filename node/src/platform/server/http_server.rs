@@ -28,7 +28,8 @@ pub(crate) struct FrontendResources {
 pub(crate) fn api(
     config: &NodeConfig,
     core: &Arc<PlatformContext>,
-    (handler, server): (Arc<NodeRequestHandler>, Arc<ServerBackend>),
+    handler: Arc<NodeRequestHandler>,
+    server: Arc<ServerBackend>,
     frontend: FrontendResources,
     stop: CancellationToken,
 ) -> Result<Option<RestApi>, CommandError> {
@@ -63,7 +64,8 @@ pub(crate) async fn server(
     config: &NodeConfig,
     core: &PlatformContext,
     view: Arc<ServerBackend>,
-    (api, gateway): (Option<RestApi>, Option<Arc<RemoteWorkerGateway>>),
+    api: Option<RestApi>,
+    gateway: Option<Arc<RemoteWorkerGateway>>,
 ) -> Result<(Server<ServerBackend>, NodeEndpoints), CommandError> {
     let port = if core.mode.has_api() {
         config.port

@@ -76,11 +76,11 @@ impl JobService {
             NodeJobRequest::Step(step) => to_json(
                 &self
                     .slices
-                    .execute((*step, DeadLetterJobOptions::default()))
+                    .execute(*step, DeadLetterJobOptions::default())
                     .await?,
             ),
             NodeJobRequest::StepWith { step, more } => {
-                to_json(&self.slices.execute((*step, more)).await?)
+                to_json(&self.slices.execute(*step, more).await?)
             }
             NodeJobRequest::Cancel { job } => {
                 self.cancel(&job).await;
@@ -117,7 +117,8 @@ impl JobService {
             self.clone(),
             JobCoordinator::new(
                 self.clone(),
-                (job.clone().into(), more.clone()),
+                job.clone().into(),
+                more.clone(),
                 nodes,
                 &handle,
             ),
@@ -151,10 +152,11 @@ impl JobService {
     async fn request_slice(
         &self,
         node: &str,
-        (step, more): (&JobSliceRequest, &DeadLetterJobOptions),
+        step: &JobSliceRequest,
+        more: &DeadLetterJobOptions,
     ) -> Result<Option<SliceOutcome>, PlatformError> {
         if node == self.core.name {
-            return self.slices.execute((step.clone(), more.clone())).await;
+            return self.slices.execute(step.clone(), more.clone()).await;
         }
         let peers = peers::all(&self.core).await;
         let Some(peer) = peers.iter().find(|peer| peer.name == node) else {

@@ -28,13 +28,16 @@ pub(super) async fn export(
     while is_running {
         // Export one last time at shutdown.
         is_running = sleep_unless_stopped(METRICS_INTERVAL, &stop).await;
-        let times = (since, nanoseconds(SystemTime::now()));
+        let period = CollectionPeriod {
+            start_ns: since,
+            end_ns: nanoseconds(SystemTime::now()),
+        };
         let families = registry.gather();
         let scope_metrics = vec![ScopeMetrics {
             scope: Some(scope()),
             metrics: families
                 .iter()
-                .filter_map(|family| encode_family(family, times))
+                .filter_map(|family| encode_family(family, period))
                 .collect(),
         }];
         let metrics = ExportMetricsServiceRequest {
@@ -47,12 +50,19 @@ pub(super) async fn export(
     }
 }
 
-fn encode_family(family: &MetricFamily, times: (u64, u64)) -> Option<wire::OtlpMetric> {
+/// The period that cumulative metrics cover, in nanoseconds since the Unix epoch.
+#[derive(Clone, Copy)]
+struct CollectionPeriod {
+    start_ns: u64,
+    end_ns: u64,
+}
+
+fn encode_family(family: &MetricFamily, period: CollectionPeriod) -> Option<wire::OtlpMetric> {
     let metrics = family.get_metric().iter();
     let points = |value: fn(&Metric) -> f64| {
         let points = metrics.clone().map(|metric| NumberDataPoint {
-            start_time_unix_nano: times.0,
-            time_unix_nano: times.1,
+            start_time_unix_nano: period.start_ns,
+            time_unix_nano: period.end_ns,
             as_double: value(metric),
             attributes: labels(metric),
         });
@@ -68,7 +78,7 @@ fn encode_family(family: &MetricFamily, times: (u64, u64)) -> Option<wire::OtlpM
             data_points: points(|metric| metric.get_gauge().get_value()),
         }),
         MetricType::HISTOGRAM => OtlpMetricData::Histogram(OtlpHistogram {
-            data_points: metrics.map(|metric| histogram(metric, times)).collect(),
+            data_points: metrics.map(|metric| histogram(metric, period)).collect(),
             aggregation_temporality: CUMULATIVE,
         }),
         // Hermod has no metrics of these types.
@@ -90,7 +100,7 @@ fn labels(metric: &Metric) -> Vec<KeyValue> {
 
 /// Converts a histogram. Prometheus buckets are cumulative, whereas OpenTelemetry counts each
 /// bucket separately.
-fn histogram(metric: &Metric, (since, now): (u64, u64)) -> HistogramDataPoint {
+fn histogram(metric: &Metric, period: CollectionPeriod) -> HistogramDataPoint {
     let histogram = metric.get_histogram();
     let count = histogram.get_sample_count();
     let buckets = histogram.get_bucket().iter();
@@ -106,8 +116,8 @@ fn histogram(metric: &Metric, (since, now): (u64, u64)) -> HistogramDataPoint {
     }
     bucket_counts.push(count.saturating_sub(previous));
     HistogramDataPoint {
-        start_time_unix_nano: since,
-        time_unix_nano: now,
+        start_time_unix_nano: period.start_ns,
+        time_unix_nano: period.end_ns,
         count,
         sum: Some(histogram.get_sample_sum()),
         bucket_counts,
@@ -131,7 +141,11 @@ mod tests {
         for value in [0.5, 1.5, 1.6, 9.0] {
             histogram_vec.with_label_values(&["a"]).observe(value);
         }
-        let metric = encode_family(&registry.gather()[0], (1, 2)).unwrap();
+        let period = CollectionPeriod {
+            start_ns: 1,
+            end_ns: 2,
+        };
+        let metric = encode_family(&registry.gather()[0], period).unwrap();
         let Some(OtlpMetricData::Histogram(histogram)) = metric.data else {
             panic!("{metric:?}")
         };

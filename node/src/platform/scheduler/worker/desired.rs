@@ -213,8 +213,7 @@ impl DesiredStateReader {
                 continue;
             }
             let lease = leases.get(&workflow_lease_name(id));
-            if let Some(mut entry) =
-                self.desired_workflow(id, cached, (&live, &saved), (lease, now_ms))
+            if let Some(mut entry) = self.desired_workflow(id, cached, &live, &saved, lease, now_ms)
             {
                 entry.lease = lease.cloned();
                 desired.insert(id.clone(), entry);
@@ -266,8 +265,10 @@ impl DesiredStateReader {
         &self,
         id: &str,
         cached: &CachedWorkflowObject,
-        (live, saved): (&LiveWorkers, &HashSet<String>),
-        (lease, now_ms): (Option<&Lease>, u64),
+        live: &LiveWorkers,
+        saved: &HashSet<String>,
+        lease: Option<&Lease>,
+        now_ms: u64,
     ) -> Option<DesiredWorkflow> {
         let mut parts = BTreeMap::new();
         let mut documents = vec![&*cached.document];

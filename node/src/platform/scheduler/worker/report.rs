@@ -157,7 +157,8 @@ impl WorkerReporter {
         workflow: &str,
         source: &SourcePlan,
         remembered: Option<Bytes>,
-        (generation, epoch): (u64, u64),
+        generation: u64,
+        epoch: u64,
     ) -> Arc<dyn PositionReplica> {
         Arc::new(StoreReplica {
             positions: self.positions.clone(),

@@ -99,7 +99,8 @@ impl WorkflowStarter {
                 id,
                 &plan.source,
                 operator_state,
-                (checkpoint.generation, epoch),
+                checkpoint.generation,
+                epoch,
             ),
         };
         let started = core.engine.start_owned(plan, ownership).await;

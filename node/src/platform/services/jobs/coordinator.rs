@@ -63,7 +63,8 @@ pub(super) struct JobCoordinator {
 impl JobCoordinator {
     pub(super) fn new(
         jobs: Arc<JobService>,
-        (mut job, more): (ExtendedDeadLetterJob, DeadLetterJobOptions),
+        mut job: ExtendedDeadLetterJob,
+        more: DeadLetterJobOptions,
         nodes: Vec<String>,
         handle: &JobHandle,
     ) -> Self {
@@ -201,7 +202,7 @@ impl JobCoordinator {
         let node = self.job.nodes[node_index].node.clone();
         let (mut last_response, mut halted) = (Instant::now(), None);
         loop {
-            match self.jobs.request_slice(&node, (step, &self.more)).await {
+            match self.jobs.request_slice(&node, step, &self.more).await {
                 Ok(Some(outcome)) => return Ok(Ok(outcome)),
                 Ok(None) => last_response = Instant::now(),
                 Err(error) if !is_transient(&error) || last_response.elapsed() >= timeout => {
@@ -216,10 +217,9 @@ impl JobCoordinator {
             if let Err(reason) = self.check_stop() {
                 let since = *halted.get_or_insert_with(Instant::now);
                 if since.elapsed() >= GRACE {
-                    let note = format!(
+                    self.notes.push(format!(
                         "the work in progress on node `{node}` when the job ended is not counted"
-                    );
-                    self.notes.push(note);
+                    ));
                     return Err(reason);
                 }
             }

@@ -48,9 +48,10 @@ impl SliceExecutor {
     /// progress.
     pub(super) async fn execute(
         &self,
-        step: (JobSliceRequest, DeadLetterJobOptions),
+        step: JobSliceRequest,
+        more: DeadLetterJobOptions,
     ) -> Result<Option<SliceOutcome>, PlatformError> {
-        let mut outcome = self.outcome(step);
+        let mut outcome = self.outcome(step, more);
         let ready = outcome.wait_for(Option::is_some);
         match tokio::time::timeout(WAIT, ready).await {
             Ok(Ok(outcome)) => outcome.clone().transpose(),
@@ -61,7 +62,8 @@ impl SliceExecutor {
 
     fn outcome(
         &self,
-        (step, more): (JobSliceRequest, DeadLetterJobOptions),
+        step: JobSliceRequest,
+        more: DeadLetterJobOptions,
     ) -> watch::Receiver<SliceResult> {
         let mut slices = self.lock();
         // I9: evict results that are no longer being polled.
@@ -112,5 +114,5 @@ async fn run_slice(
     let queue = core
         .dead_letters
         .queue_for_update(&step.workflow, is_owned_elsewhere);
-    process_slice(queue, &step.which, (change, more), step.span).await
+    process_slice(queue, &step.which, change, more, step.span).await
 }

@@ -40,9 +40,9 @@ pub(super) async fn read(
         for declared in listed.into_iter().flatten() {
             let mut document = object(Some(declared));
             let id = text(&document, "id").to_owned();
-            let sides = (kind, direction);
             let scoped_id =
-                scoped_id_if_needed(core, sides, workflow, &document, &referenced).await?;
+                scoped_id_if_needed(core, kind, direction, workflow, &document, &referenced)
+                    .await?;
             if let Some(scoped_id) = &scoped_id {
                 rename(workflow, kind, &id, scoped_id);
                 if kind == Kind::Sink {
@@ -80,7 +80,8 @@ pub(super) async fn read(
 /// workflow's.
 async fn scoped_id_if_needed(
     core: &PlatformContext,
-    (kind, direction): (Kind, ConnectorDirection),
+    kind: Kind,
+    direction: ConnectorDirection,
     workflow: &Map<String, Value>,
     document: &Map<String, Value>,
     referenced: &ConnectorReferences,
