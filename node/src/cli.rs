@@ -204,6 +204,10 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
             "`--build-ui` applies only when running a node; subcommands do not serve the web UI";
         return Err(CommandError::new(ErrorCode::Configuration, message));
     }
+    let load_config = || {
+        let configured = configure(matches, file.as_deref());
+        configured.map(|(config, _)| config).map_err(invalid_config)
+    };
     match cli.command {
         None => {
             let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
@@ -218,7 +222,7 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Import(arguments)) => import::run(&arguments),
         Some(CliCommand::Connectors(arguments)) => connectors::run(&arguments),
         Some(CliCommand::Dlq(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
+            let config = load_config()?;
             let data_dir_given = key::flag_values(matches).contains_key("data_dir");
             dlq::run(&config, data_dir_given, &arguments)
         }
@@ -234,34 +238,13 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError>
         Some(CliCommand::Worker(arguments)) => worker::run(&arguments),
         Some(CliCommand::Alert(arguments)) => alert::run(&arguments),
         Some(CliCommand::Audit(arguments)) => audit::run(&arguments),
-        Some(CliCommand::Wal(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            wal::run(&config, &arguments)
-        }
-        Some(CliCommand::Setup(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            setup::run(&config, &arguments)
-        }
-        Some(CliCommand::Backlog(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            backlog::run(&config, &arguments)
-        }
-        Some(CliCommand::Cluster(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            cluster::run(&config, &arguments)
-        }
-        Some(CliCommand::Backup(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            backup::run(&config, &arguments)
-        }
-        Some(CliCommand::Restore(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            backup::restore(&config, &arguments)
-        }
-        Some(CliCommand::Store(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
-            store::run(&config, &arguments)
-        }
+        Some(CliCommand::Wal(arguments)) => wal::run(&load_config()?, &arguments),
+        Some(CliCommand::Setup(arguments)) => setup::run(&load_config()?, &arguments),
+        Some(CliCommand::Backlog(arguments)) => backlog::run(&load_config()?, &arguments),
+        Some(CliCommand::Cluster(arguments)) => cluster::run(&load_config()?, &arguments),
+        Some(CliCommand::Backup(arguments)) => backup::run(&load_config()?, &arguments),
+        Some(CliCommand::Restore(arguments)) => backup::restore(&load_config()?, &arguments),
+        Some(CliCommand::Store(arguments)) => store::run(&load_config()?, &arguments),
         Some(CliCommand::Prove(arguments)) => prove::run(&arguments),
         Some(CliCommand::Explain(arguments)) => explain::run(&arguments),
         Some(CliCommand::Config(arguments)) => {

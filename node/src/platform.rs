@@ -15,6 +15,7 @@ mod services;
 mod startup;
 
 use std::{
+    fmt,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -122,8 +123,7 @@ async fn run(
     frontend: FrontendResources,
     reloads: ReloadReceiver,
 ) -> Result<ProcessExit, CommandError> {
-    let mut signals = SignalListener::new()
-        .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
+    let mut signals = SignalListener::new().map_err(startup_error)?;
     let directory = DataDir::create(&config.data_dir)?;
     reserve::release_if_disk_full(directory.path());
     let log = data_log::open(data_log::options(config, &directory))?;
@@ -142,10 +142,9 @@ async fn run(
         config.data_quota,
     );
     let guid = config.worker_guid();
-    let registration_error = |error| CommandError::new(ErrorCode::Configuration, error);
-    logging::register_metrics(metrics.registry()).map_err(registration_error)?;
+    logging::register_metrics(metrics.registry()).map_err(startup_error)?;
     let worker_metrics =
-        WorkerMetrics::register(metrics.registry(), &guid).map_err(registration_error)?;
+        WorkerMetrics::register(metrics.registry(), &guid).map_err(startup_error)?;
     let leases = leases::LeaseKeeper::new(
         metadata.store.clone(),
         owner.clone(),
@@ -158,7 +157,7 @@ async fn run(
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
         history: NodeHistoryService::new(directory.path()),
-        leases: Arc::new(leases.map_err(registration_error)?),
+        leases: Arc::new(leases.map_err(startup_error)?),
         key: OnceLock::new(),
         ttl: config.lease_ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
@@ -192,6 +191,10 @@ async fn run(
         (Err(failure), ProcessExit::Success) => Err(failure),
         (_, exit) => Ok(exit),
     }
+}
+
+fn startup_error(error: impl fmt::Display) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, error)
 }
 
 /// Creates the backend of the node's HTTP server.
@@ -263,12 +266,7 @@ impl PlatformNode {
         };
         let banner = banner::StartupBanner::new(&declared.plans());
         self.spawn_housekeeping(&handler);
-        if core.mode.has_worker() {
-            sink_controls::init(core).await;
-            let stop = self.tasks.cancelled().clone();
-            self.tasks
-                .spawn("paused sinks", sink_controls::follow(core.clone(), stop));
-        }
+        self.start_sink_controls().await;
         singletons::spawn_all(
             core,
             singletons::VitalsReporter::new(config, &endpoints),
@@ -339,6 +337,17 @@ impl PlatformNode {
         self.tasks.spawn("pending audit import", async move {
             audit_log::import_pending(&registry, &directory).await;
         });
+    }
+
+    /// Loads which sinks are paused and follows later changes, on a node with a worker.
+    async fn start_sink_controls(&self) {
+        let core = &self.core;
+        if core.mode.has_worker() {
+            sink_controls::init(core).await;
+            let stop = self.tasks.cancelled().clone();
+            self.tasks
+                .spawn("paused sinks", sink_controls::follow(core.clone(), stop));
+        }
     }
 
     /// Spawns the task that records this node's metrics history and events.

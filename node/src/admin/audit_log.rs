@@ -39,9 +39,31 @@ const IMPORT_BATCH_LEN: usize = 200;
 /// The object that an audited action applies to.
 #[derive(Clone, Copy)]
 pub(crate) struct AuditObject<'a> {
-    pub(crate) kind: &'a str,
+    kind: &'a str,
     /// Empty if the kind alone identifies the object.
-    pub(crate) id: &'a str,
+    id: &'a str,
+}
+
+impl<'a> AuditObject<'a> {
+    /// The metadata store.
+    pub(crate) const STORE: Self = Self {
+        kind: "store",
+        id: "",
+    };
+
+    pub(crate) fn node(name: &'a str) -> Self {
+        Self {
+            kind: "node",
+            id: name,
+        }
+    }
+
+    pub(crate) fn workflow(id: &'a str) -> Self {
+        Self {
+            kind: "workflow",
+            id,
+        }
+    }
 }
 
 /// Records a local user's changes in the audit log.
@@ -251,10 +273,7 @@ mod tests {
         let directory = directory.path();
         let (audit_log, orders) = (
             LocalAuditLog::for_directory(directory),
-            AuditObject {
-                kind: "workflow",
-                id: "orders",
-            },
+            AuditObject::workflow("orders"),
         );
         let details = json!({"seqs": "17 20-35", "letters": 17});
         audit_log

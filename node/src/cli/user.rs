@@ -1,6 +1,6 @@
 //! `hermod user`: manages users on a server.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use reqwest::Method;
@@ -150,28 +150,37 @@ pub(super) fn run(arguments: &UserArgs) -> Result<ProcessExit, CommandError> {
             name: None,
             password_file,
             current_password_file,
-        } => {
-            let server = client::resolve_server(arguments.client.server.as_deref())?;
-            let client = arguments.client.client()?;
-            let me = client.get(&["me"])?.body;
-            let name = me["username"].as_str().unwrap_or_default();
-            let current = format!("Current password for `{name}`");
-            let current = client::read_password(
-                current_password_file.as_deref(),
-                PasswordPrompt::Existing(&current),
-            )?;
-            let new = format!("New password for `{name}`");
-            let new = client::read_password(password_file.as_deref(), PasswordPrompt::New(&new))?;
-            let session = client::PasswordSession::open(&server, name, &current)?;
-            let body = json!({"current": current.reveal(), "new": new.reveal()});
-            session.run_and_close(|client, _| {
-                let request = client.request(Method::PUT, &["me", "password"]);
-                request.body(&body).send().map(drop)
-            })?;
-            print_outcome(arguments, name, "given a new password");
-        }
+        } => change_own_password(
+            arguments,
+            current_password_file.as_deref(),
+            password_file.as_deref(),
+        )?,
     }
     Ok(ProcessExit::Success)
+}
+
+/// Changes the password of the current user, which requires the current password.
+fn change_own_password(
+    arguments: &UserArgs,
+    current_password_file: Option<&Path>,
+    password_file: Option<&Path>,
+) -> Result<(), CommandError> {
+    let server = client::resolve_server(arguments.client.server.as_deref())?;
+    let client = arguments.client.client()?;
+    let me = client.get(&["me"])?.body;
+    let name = me["username"].as_str().unwrap_or_default();
+    let current = format!("Current password for `{name}`");
+    let current = client::read_password(current_password_file, PasswordPrompt::Existing(&current))?;
+    let new = format!("New password for `{name}`");
+    let new = client::read_password(password_file, PasswordPrompt::New(&new))?;
+    let session = client::PasswordSession::open(&server, name, &current)?;
+    let body = json!({"current": current.reveal(), "new": new.reveal()});
+    session.run_and_close(|client, _| {
+        let request = client.request(Method::PUT, &["me", "password"]);
+        request.body(&body).send().map(drop)
+    })?;
+    print_outcome(arguments, name, "given a new password");
+    Ok(())
 }
 
 fn print_outcome(arguments: &UserArgs, name: &str, outcome: &str) {

@@ -46,14 +46,7 @@ pub(crate) async fn handle_request(
     };
     let details = audit_details(&selection, count_selected(&queue, &selection)?);
     audit_log
-        .record(
-            action,
-            AuditObject {
-                kind: "workflow",
-                id: &workflow,
-            },
-            details,
-        )
+        .record(action, AuditObject::workflow(&workflow), details)
         .await?;
     Ok(json!(apply_change(&queue, &selection, action_kind).await?))
 }
@@ -74,10 +67,7 @@ async fn prepare_request(
         }
         LocalDeadLetterRequest::ReplayOne { workflow, seq, .. } => {
             let details = json!({"seqs": seq.to_string(), "letters": 1});
-            let workflow = AuditObject {
-                kind: "workflow",
-                id: workflow.as_str(),
-            };
+            let workflow = AuditObject::workflow(workflow.as_str());
             audit_log
                 .record("dead_letter.replay", workflow, details)
                 .await

@@ -92,13 +92,8 @@ impl LocalDeadLetters {
             } => {
                 let queue = self.queue(&workflow);
                 let page = self.read_blocking(move |store| {
-                    list(
-                        queue,
-                        &store.node,
-                        &store.count_cache,
-                        &query,
-                        contains.as_deref(),
-                    )
+                    let cache = &store.count_cache;
+                    list(queue, &store.node, cache, &query, contains.as_deref())
                 });
                 let page = page.await?;
                 // I6: corruption is reported, including in the node's log.

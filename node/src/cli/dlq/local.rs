@@ -158,17 +158,7 @@ impl LocalDlq {
                 limit,
                 closed,
             } => Ok(json!(self.list(&workflow, *from, *limit, *closed)?)),
-            DlqOperation::Groups => {
-                let workflow = Some(workflow);
-                let causes: NodeCauseGroups =
-                    self.request(LocalDeadLetterRequest::Groups { workflow })?;
-                Ok(json!(ExtendedDeadLetterGroups {
-                    groups: causes.groups,
-                    total: causes.total,
-                    nodes: Vec::new(),
-                    complete: causes.complete,
-                }))
-            }
+            DlqOperation::Groups => self.groups(workflow),
             DlqOperation::Show { seq } => self.show(workflow, *seq),
             DlqOperation::Replay {
                 selection: selected,
@@ -189,6 +179,17 @@ impl LocalDlq {
                 })
             }
         }
+    }
+
+    fn groups(&self, workflow: String) -> Result<Value, CommandError> {
+        let workflow = Some(workflow);
+        let causes: NodeCauseGroups = self.request(LocalDeadLetterRequest::Groups { workflow })?;
+        Ok(json!(ExtendedDeadLetterGroups {
+            groups: causes.groups,
+            total: causes.total,
+            nodes: Vec::new(),
+            complete: causes.complete,
+        }))
     }
 
     fn list(

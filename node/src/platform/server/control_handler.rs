@@ -91,30 +91,21 @@ impl ControlHandler for PlatformControlHandler {
             ControlRequest::RenewSetup => self.renew_setup().await,
             ControlRequest::Cluster => self.cluster().await,
             ControlRequest::RemoveNode { name } => {
-                let node = AuditObject {
-                    kind: "node",
-                    id: name.as_str(),
-                };
+                let node = AuditObject::node(&name);
                 audit_log
                     .record("cluster.remove", node, Value::Null)
                     .await?;
                 self.remove(&name).await
             }
             ControlRequest::Promote { name } => {
-                let node = AuditObject {
-                    kind: "node",
-                    id: name.as_str(),
-                };
+                let node = AuditObject::node(&name);
                 audit_log
                     .record("cluster.promote", node, Value::Null)
                     .await?;
                 self.promote(&name).await
             }
             ControlRequest::TransferLeader { to } => {
-                let node = AuditObject {
-                    kind: "node",
-                    id: to.as_deref().unwrap_or_default(),
-                };
+                let node = AuditObject::node(to.as_deref().unwrap_or_default());
                 let action = "cluster.transfer_leader";
                 audit_log.record(action, node, Value::Null).await?;
                 self.transfer_leader(to.as_deref()).await
@@ -122,14 +113,7 @@ impl ControlHandler for PlatformControlHandler {
             ControlRequest::CopyStore { hold } => {
                 let document = json!({"hold": hold});
                 audit_log
-                    .record(
-                        "store.export",
-                        AuditObject {
-                            kind: "store",
-                            id: "",
-                        },
-                        document,
-                    )
+                    .record("store.export", AuditObject::STORE, document)
                     .await?;
                 self.copy_store(hold).await
             }
@@ -139,38 +123,17 @@ impl ControlHandler for PlatformControlHandler {
                     .await
                     .map_err(|error| CommandError::new(ErrorCode::Store, error))?;
                 audit_log
-                    .record(
-                        "store.release",
-                        AuditObject {
-                            kind: "store",
-                            id: "",
-                        },
-                        Value::Null,
-                    )
+                    .record("store.release", AuditObject::STORE, Value::Null)
                     .await?;
                 Ok(Value::Null)
             }
             ControlRequest::HoldLog => {
                 audit_log
-                    .record(
-                        "backup",
-                        AuditObject {
-                            kind: "node",
-                            id: "",
-                        },
-                        Value::Null,
-                    )
+                    .record("backup", AuditObject::node(""), Value::Null)
                     .await?;
                 self.hold_log()
             }
-            ControlRequest::ReleaseLog { hold } => {
-                if self.holds.release(hold) {
-                    return Ok(Value::Null);
-                }
-                let message = "the node released the log files before they were copied: it restarted, or the \
-                 copy took too long";
-                Err(CommandError::new(ErrorCode::Control, message))
-            }
+            ControlRequest::ReleaseLog { hold } => self.release_log(hold),
             ControlRequest::Backlogs => self.backlogs().await,
             ControlRequest::DiscardBacklog { stream } => self.discard_backlog(&stream).await,
             ControlRequest::ReleaseBacklog { stream } => self.release_backlog(&stream).await,
@@ -253,6 +216,16 @@ impl PlatformControlHandler {
             }
         });
         Ok(json!({"hold": hold, "files": files}))
+    }
+
+    /// Releases the log files that a backup has finished copying.
+    fn release_log(&self, hold: u64) -> Result<Value, CommandError> {
+        if self.holds.release(hold) {
+            return Ok(Value::Null);
+        }
+        let message = "the node released the log files before they were copied: it restarted, or the \
+                 copy took too long";
+        Err(CommandError::new(ErrorCode::Control, message))
     }
 
     /// Describes the cluster.
