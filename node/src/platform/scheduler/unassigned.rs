@@ -10,7 +10,7 @@ use hermod_storage::{
 use serde::Deserialize;
 use serde_json::{Map, json};
 
-use super::worker::has_saved_state;
+use super::checkpoint::has_saved_state;
 use crate::platform::{
     base::{
         assignment::{self, PinConflict, WorkerShard},

@@ -48,7 +48,6 @@ use state::{
 
 pub(crate) use claim::WorkerIdClaim;
 pub(crate) use orphans::lost_marker_key;
-pub(crate) use positions::has_saved_state;
 pub(crate) use report::ReportedDisk;
 
 /// Interval between reconciliations when no change is signaled.

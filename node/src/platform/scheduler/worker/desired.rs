@@ -13,7 +13,6 @@ use hermod_storage::{
 use serde_json::{Map, Value};
 
 use super::{
-    positions::has_saved_state,
     presentation::strip_presentation,
     report::{InactiveStatus, WorkflowRevision},
 };
@@ -25,6 +24,7 @@ use crate::platform::{
     },
     context::{PlatformContext, workflow_lease_name},
     documents::paths::EndpointDirectory,
+    scheduler::checkpoint::has_saved_state,
 };
 
 /// The revision of a missing object.

@@ -22,11 +22,11 @@ use serde_json::json;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use super::positions::{PendingCheckpoints, StoreReplica, checkpoint_key};
+use super::positions::{PendingCheckpoints, StoreReplica};
 use crate::platform::{
     cluster::heartbeat,
     context::{PlatformContext, workflow_lease_name},
-    scheduler::{status, unassigned::UnassignedReason},
+    scheduler::{checkpoint::checkpoint_key, status, unassigned::UnassignedReason},
 };
 
 /// Interval between batches.

@@ -16,7 +16,6 @@ use tokio::sync::mpsc;
 use super::{
     desired::DesiredWorkflow,
     limiter::LifecycleLimiter,
-    positions::{StoredSourceCheckpoint, checkpoint_key},
     report::WorkerReporter,
     state::{OwnedWorkflow, WorkerTaskOutcome, WorkflowExit},
 };
@@ -27,7 +26,10 @@ use crate::{
         context::{PlatformContext, workflow_lease_name},
         documents::catalog,
         metadata::leases::AcquiredLease,
-        scheduler::source_resources,
+        scheduler::{
+            checkpoint::{StoredSourceCheckpoint, checkpoint_key},
+            source_resources,
+        },
     },
 };
 
