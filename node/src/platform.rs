@@ -1,53 +1,21 @@
 //! A node with a metadata store: wires up the store, leases, worker and API, and shuts them down in
 //! order.
+//!
+//! Each module depends only on those before it: [`base`], [`metadata`], [`documents`], [`context`],
+//! [`cluster`], [`scheduler`], [`services`], [`server`], [`startup`].
 
-mod access_policy;
-mod api_view;
-mod assignment;
-mod backlogs;
-mod catalog;
-mod cluster_context;
-mod cluster_status;
-mod compatibility;
+mod base;
+mod cluster;
 mod context;
-mod control_handler;
-mod directory;
-mod duration;
-mod error;
-mod grpc_sources;
-mod handler;
-mod heartbeat;
-mod history;
-mod holds;
-mod http_server;
-mod identity;
-mod jobs;
-mod leases;
-mod level_reports;
-mod members;
+mod documents;
 mod metadata;
-mod paths;
-mod peers;
-mod probe;
-mod provision;
-mod push;
-mod relay;
-mod remote_metrics;
-mod retained;
-mod rpc;
-mod singletons;
-mod sink_controls;
-mod source_resources;
+mod scheduler;
+mod server;
+mod services;
 mod startup;
-mod status;
-mod subscriptions;
-mod taps;
-mod trace;
-mod unassigned;
-mod worker;
-mod worker_gateway;
 
 use std::{
+    fmt,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -59,36 +27,55 @@ use serde_json::{Map, Value};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    audit_log,
+    admin::{audit_log, control::ControlListener, dead_letters::LocalDeadLetters},
     config::NodeConfig,
-    control::ControlListener,
+    console::logging,
     data_dir::{DataDir, reserve},
     data_log,
-    dead_letters::LocalDeadLetters,
     error::{CommandError, ProcessExit},
-    logging,
     node::{
         self, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline, WorkerMetrics,
         banner, log_metrics,
     },
-    reload::{self, ReloadReceiver},
-    signals::SignalListener,
-    telemetry,
+    process::{
+        reload::{self, ReloadReceiver},
+        signals::SignalListener,
+        telemetry,
+    },
 };
-use assignment::{ShardingStrategy, WorkerShard};
-use cluster_context::PlatformClusterContext;
-use context::{NodeMode, PlatformContext};
-use control_handler::PlatformControlHandler;
-use directory::WorkflowDirectory;
-use handler::NodeRequestHandler;
-pub(crate) use http_server::FrontendResources;
-use metadata::NodeMetadata;
+use base::{
+    assignment::{ShardingStrategy, WorkerShard},
+    identity,
+};
+use cluster::{
+    level_reports,
+    push::{self, PushForwarder},
+    remote_metrics,
+    subscriptions::{self, StreamProxy},
+    worker_gateway,
+};
+use context::{NodeMode, PlatformContext, history_store::NodeHistoryService};
+use documents::compatibility;
+use metadata::{NodeMetadata, leases};
+use scheduler::{
+    source_resources,
+    worker::{self, WorkerIdClaim, WorkflowWorker},
+};
+use server::{
+    cluster_context::PlatformClusterContext, control_handler::PlatformControlHandler, http_server,
+};
+use services::{
+    access_policy,
+    handler::NodeRequestHandler,
+    history, jobs,
+    provision::{self, directory::WorkflowDirectory},
+    singletons, sink_controls,
+};
+
 pub(crate) use metadata::{
     PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
-use push::PushForwarder;
-use subscriptions::StreamProxy;
-use worker::{WorkerIdClaim, WorkflowWorker};
+pub(crate) use server::http_server::FrontendResources;
 
 /// How long the metadata store may take to transfer leadership and close.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -136,8 +123,7 @@ async fn run(
     frontend: FrontendResources,
     reloads: ReloadReceiver,
 ) -> Result<ProcessExit, CommandError> {
-    let mut signals = SignalListener::new()
-        .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
+    let mut signals = SignalListener::new().map_err(startup_error)?;
     let directory = DataDir::create(&config.data_dir)?;
     reserve::release_if_disk_full(directory.path());
     let log = data_log::open(data_log::options(config, &directory))?;
@@ -149,13 +135,16 @@ async fn run(
     let raft = metadata.raft.as_ref().map(|raft| raft.id());
     let owner = identity::register_start(directory.path(), raft)?;
     let metrics = EngineMetrics::new();
-    let location = (directory.path(), config.data_quota);
-    log_metrics::register(metrics.registry(), &log, location);
+    log_metrics::register(
+        metrics.registry(),
+        &log,
+        directory.path(),
+        config.data_quota,
+    );
     let guid = config.worker_guid();
-    let registration_error = |error| CommandError::new(ErrorCode::Configuration, error);
-    logging::register_metrics(metrics.registry()).map_err(registration_error)?;
+    logging::register_metrics(metrics.registry()).map_err(startup_error)?;
     let worker_metrics =
-        WorkerMetrics::register(metrics.registry(), &guid).map_err(registration_error)?;
+        WorkerMetrics::register(metrics.registry(), &guid).map_err(startup_error)?;
     let leases = leases::LeaseKeeper::new(
         metadata.store.clone(),
         owner.clone(),
@@ -167,8 +156,8 @@ async fn run(
     let core = Arc::new(PlatformContext {
         dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
-        history: history::NodeHistoryService::new(directory.path()),
-        leases: Arc::new(leases.map_err(registration_error)?),
+        history: NodeHistoryService::new(directory.path()),
+        leases: Arc::new(leases.map_err(startup_error)?),
         key: OnceLock::new(),
         ttl: config.lease_ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
@@ -202,6 +191,10 @@ async fn run(
         (Err(failure), ProcessExit::Success) => Err(failure),
         (_, exit) => Ok(exit),
     }
+}
+
+fn startup_error(error: impl fmt::Display) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, error)
 }
 
 /// Creates the backend of the node's HTTP server.
@@ -273,12 +266,7 @@ impl PlatformNode {
         };
         let banner = banner::StartupBanner::new(&declared.plans());
         self.spawn_housekeeping(&handler);
-        if core.mode.has_worker() {
-            sink_controls::init(core).await;
-            let stop = self.tasks.cancelled().clone();
-            self.tasks
-                .spawn("paused sinks", sink_controls::follow(core.clone(), stop));
-        }
+        self.start_sink_controls().await;
         singletons::spawn_all(
             core,
             singletons::VitalsReporter::new(config, &endpoints),
@@ -308,7 +296,7 @@ impl PlatformNode {
                 tracing::info!(signal = signal.name(), "stopping");
                 Ok(())
             }
-            never = directory::follow_reloads(&self.core, self.reloads.clone()) => match never {},
+            never = provision::reload::follow_reloads(&self.core, self.reloads.clone()) => match never {},
             reason = metadata.failed() => {
                 Err(CommandError::new(ErrorCode::Store, format!("the metadata store has stopped: {reason}")))
             }
@@ -330,7 +318,7 @@ impl PlatformNode {
     fn spawn_housekeeping(&self, handler: &NodeRequestHandler) {
         let jobs = handler.jobs.clone();
         self.tasks.spawn("interrupted job cleanup", async move {
-            jobs.mark_interrupted().await
+            jobs.mark_interrupted().await;
         });
         let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("member compatibility levels", async move {
@@ -351,13 +339,22 @@ impl PlatformNode {
         });
     }
 
+    /// Loads which sinks are paused and follows later changes, on a node with a worker.
+    async fn start_sink_controls(&self) {
+        let core = &self.core;
+        if core.mode.has_worker() {
+            sink_controls::init(core).await;
+            let stop = self.tasks.cancelled().clone();
+            self.tasks
+                .spawn("paused sinks", sink_controls::follow(core.clone(), stop));
+        }
+    }
+
     /// Spawns the task that records this node's metrics history and events.
     fn spawn_history(&self, worker: Option<worker::WorkerHandle>) {
         let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
-        self.tasks.spawn("history", async move {
-            let history = &core.history;
-            history.run(core.clone(), worker, stop).await;
-        });
+        self.tasks
+            .spawn("history", history::run(core, worker, stop));
     }
 
     /// Starts the worker. A node without one logs a warning if the cluster has no workers at all.
@@ -420,13 +417,19 @@ impl PlatformNode {
         frontend: FrontendResources,
     ) -> Result<NodeEndpoints, CommandError> {
         let (core, stop) = (&self.core, self.tasks.cancelled());
-        let views = (handler, self.view.clone());
-        let api = http_server::api(config, core, views, frontend, stop.clone())?;
+        let api = http_server::api(
+            config,
+            core,
+            handler,
+            self.view.clone(),
+            frontend,
+            stop.clone(),
+        )?;
         let gateway =
             worker_gateway::RemoteWorkerGateway::new(core.clone(), config, self.directory.path());
         let gateway = core.mode.has_api().then(|| Arc::new(gateway));
         let (server, endpoints) =
-            http_server::server(config, core, self.view.clone(), (api, gateway)).await?;
+            http_server::server(config, core, self.view.clone(), api, gateway).await?;
         let control = ControlListener::bind(&self.directory)?;
         self.tasks.spawn("http server", server.run(stop.clone()));
         if let Some(tls) = endpoints.tls.clone() {

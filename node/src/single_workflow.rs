@@ -9,22 +9,26 @@ use hermod_wal::Log;
 use serde_json::Value;
 
 use crate::{
-    audit_log::LocalAuditLog,
+    admin::{
+        audit_log::LocalAuditLog,
+        control::{ControlHandler, ControlListener, ControlRequest},
+        dead_letters::{self, LocalDeadLetters},
+    },
     bundle::ValidatedBundle,
     config::NodeConfig,
-    control::{ControlHandler, ControlListener, ControlRequest},
+    console::logging,
     data_dir::{DataDir, reserve},
     data_log,
-    dead_letters::{self, LocalDeadLetters},
     error::{CommandError, ProcessExit},
-    logging,
     node::{
         self, GrpcIngress, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline,
         WorkerMetrics, banner, log_metrics,
     },
-    reload::{self, ReloadReceiver},
-    signals::{ShutdownSignal, SignalListener},
-    telemetry,
+    process::{
+        reload::{self, ReloadReceiver},
+        signals::{ShutdownSignal, SignalListener},
+        telemetry,
+    },
 };
 
 /// Index of the only worker, as in `--worker-id`.
@@ -65,8 +69,12 @@ async fn run(
     let log = data_log::open(data_log::options(config, &directory))?;
     let plan = plan(document, &log);
     let metrics = EngineMetrics::new();
-    let location = (directory.path(), config.data_quota);
-    log_metrics::register(metrics.registry(), &log, location);
+    log_metrics::register(
+        metrics.registry(),
+        &log,
+        directory.path(),
+        config.data_quota,
+    );
     let worker = logging::register_metrics(metrics.registry())
         .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;

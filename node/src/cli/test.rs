@@ -10,8 +10,8 @@ use serde_json::json;
 use super::OutputArgs;
 use crate::{
     bundle::{self, FileFindingSeverity},
+    console::output::{self, CliOutputFormat},
     error::{CommandError, ErrorDetail, ProcessExit},
-    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "Tests are defined in a workflow's `tests` key: input messages, and the output expected at each \
@@ -63,7 +63,7 @@ pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandEr
     match arguments.output.output {
         CliOutputFormat::Table => output::line(format!("{passed} passed, {failed} failed")),
         CliOutputFormat::Json => {
-            output::json(&json!({"passed": passed, "failed": failed, "tests": results}))
+            output::json(&json!({"passed": passed, "failed": failed, "tests": results}));
         }
     }
     Ok(if failed == 0 {

@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use super::ClientArgs;
 use crate::{
+    console::output::{self, cell},
     error::{CommandError, ProcessExit},
-    output::{self, cell},
 };
 
 const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and sinks (*.json, *.yaml, *.yml, `-` for \
@@ -152,10 +152,10 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
             });
         }
         WorkflowCommand::Status { id, watch: false } => {
-            status::show(client_args, &client, id.as_deref())?
+            status::show(client_args, &client, id.as_deref())?;
         }
         WorkflowCommand::Status { id, watch: true } => {
-            status::watch(client_args, &client, id.as_deref())?
+            status::watch(client_args, &client, id.as_deref())?;
         }
         WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
         WorkflowCommand::Versions(named) => {

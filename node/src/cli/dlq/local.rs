@@ -16,17 +16,19 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use super::{
-    operation::{DlqOperation, DlqSelection, expand_ranges},
+    operation::{DlqOperation, DlqPageRequest, DlqSelection, expand_ranges},
     view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
 };
 use crate::{
-    audit_log::LocalAuditLog,
-    control,
+    admin::{
+        audit_log::LocalAuditLog,
+        control,
+        dead_letters::{
+            self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
+        },
+    },
     data_dir::{DataDir, DataDirError, log_dir},
     data_log,
-    dead_letters::{
-        self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
-    },
     error::CommandError,
 };
 
@@ -138,7 +140,16 @@ impl LocalDlq {
                     limit,
                     closed,
                 },
-            ) => return Ok(json!(self.list_all(workflows, (*from, *limit, *closed))?)),
+            ) => {
+                return Ok(json!(self.list_all(
+                    workflows,
+                    DlqPageRequest {
+                        from: *from,
+                        limit: *limit,
+                        closed: *closed
+                    }
+                )?));
+            }
             (None, several, _) => return Err(ambiguous_workflow(several, operation)),
         };
         match operation {
@@ -147,17 +158,7 @@ impl LocalDlq {
                 limit,
                 closed,
             } => Ok(json!(self.list(&workflow, *from, *limit, *closed)?)),
-            DlqOperation::Groups => {
-                let workflow = Some(workflow);
-                let causes: NodeCauseGroups =
-                    self.request(LocalDeadLetterRequest::Groups { workflow })?;
-                Ok(json!(ExtendedDeadLetterGroups {
-                    groups: causes.groups,
-                    total: causes.total,
-                    nodes: Vec::new(),
-                    complete: causes.complete,
-                }))
-            }
+            DlqOperation::Groups => self.groups(workflow),
             DlqOperation::Show { seq } => self.show(workflow, *seq),
             DlqOperation::Replay {
                 selection: selected,
@@ -178,6 +179,17 @@ impl LocalDlq {
                 })
             }
         }
+    }
+
+    fn groups(&self, workflow: String) -> Result<Value, CommandError> {
+        let workflow = Some(workflow);
+        let causes: NodeCauseGroups = self.request(LocalDeadLetterRequest::Groups { workflow })?;
+        Ok(json!(ExtendedDeadLetterGroups {
+            groups: causes.groups,
+            total: causes.total,
+            nodes: Vec::new(),
+            complete: causes.complete,
+        }))
     }
 
     fn list(
@@ -226,7 +238,11 @@ impl LocalDlq {
     fn list_all(
         &self,
         workflows: Vec<String>,
-        (from, limit, closed): (u64, u64, bool),
+        DlqPageRequest {
+            from,
+            limit,
+            closed,
+        }: DlqPageRequest,
     ) -> Result<DlqListPage, CommandError> {
         let mut all = DlqListPage::default();
         for workflow in workflows {
