@@ -76,9 +76,7 @@ fn remote_buffer_outage_delays_response_without_data_loss() {
     server.kill();
     let address = node.address;
     let pending_post = std::thread::spawn(move || post(address, "orders", b"{}"));
-    node.wait_for_log(
-        "the remote buffer is unreachable; ingest is paused until it recovers",
-    );
+    node.wait_for_log("the remote buffer is unreachable; ingest is paused until it recovers");
     assert!(!pending_post.is_finished());
     server.restart();
     assert_eq!(pending_post.join().unwrap().status, 200);

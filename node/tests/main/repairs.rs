@@ -129,10 +129,7 @@ fn i6_damaged_store_prints_repair_steps_that_preserve_intact_data() {
     let failed = run(directory, &start);
     let errors = text(&failed.stderr);
     assert!(errors.contains("HMD-0019"), "{errors}");
-    let hint = errors
-        .lines()
-        .find(|line| line.contains("hint: "))
-        .unwrap();
+    let hint = errors.lines().find(|line| line.contains("hint: ")).unwrap();
     let command = hint.split('`').nth(1).unwrap();
 
     let printed = run_in_shell(directory, command);

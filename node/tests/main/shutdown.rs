@@ -76,7 +76,8 @@ fn messages_undelivered_at_drain_timeout_are_counted_and_retained() {
     }
     node.terminate();
     assert_eq!(node.wait().code(), Some(0), "{}", node.stderr());
-    let log_message = "timed out delivering messages; the remaining messages are kept for the next start";
+    let log_message =
+        "timed out delivering messages; the remaining messages are kept for the next start";
     assert_eq!(node.wait_for_log(log_message)["undelivered"], 2);
     drop(lock);
     NodeProcess::run(directory.path(), "w.json").stop();

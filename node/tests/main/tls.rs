@@ -114,7 +114,10 @@ fn login_works_over_tls_and_certificate_renewal_needs_no_restart() {
     let output = run(path, &arguments);
     let stderr = text(&output.stderr);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
-    assert!(stderr.contains("does not match the private key"), "{stderr}");
+    assert!(
+        stderr.contains("does not match the private key"),
+        "{stderr}"
+    );
 }
 
 #[test]

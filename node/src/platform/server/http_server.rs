@@ -3,11 +3,12 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use hermod_api::{
-    ApiOptions, ErrorCode, HstsOptions, LogRing, RestApi, Server, ServerLimits, Ui, WorkerGateway,
+    ApiOptions, ErrorCode, HstsOptions, LogRing, PlatformServices, RestApi, Server, ServerLimits,
+    Ui, WorkerGateway,
 };
 use tokio_util::sync::CancellationToken;
 
-use super::api_view::ApiBackend;
+use super::api_backend::ApiBackend;
 use crate::{
     config::NodeConfig,
     error::CommandError,
@@ -54,7 +55,8 @@ pub(crate) fn api(
     };
     let mut hsts = HstsOptions::default();
     hsts.include_subdomains = config.hsts_include_subdomains;
-    let api = RestApi::with_hsts(options, hsts, core.registry().clone(), Arc::new(view));
+    let services = PlatformServices::new(Arc::new(view));
+    let api = RestApi::with_services(options, hsts, core.registry().clone(), services);
     api.map(Some)
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error))
 }

@@ -87,7 +87,10 @@ fn rejects_update_based_on_stale_version() {
         "--message",
         "seven",
     ]);
-    assert!(printed.contains("saved workflow `orders` as version 2"), "{printed}");
+    assert!(
+        printed.contains("saved workflow `orders` as version 2"),
+        "{printed}"
+    );
     let printed = platform.fails(1, &["workflow", "update", "-f", "mine.json"]);
     assert!(
         printed.contains("HMD-0124") && printed.contains("fetch the object again"),

@@ -40,7 +40,10 @@ fn reports_unreachable_or_non_hermod_server() {
     let other =
         StubServer::start(|_| "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n".to_owned());
     let stderr = other.expect_failure(platform.path(), &["workflow", "list"]);
-    assert!(stderr.contains("does not appear to be a Hermod node"), "{stderr}");
+    assert!(
+        stderr.contains("does not appear to be a Hermod node"),
+        "{stderr}"
+    );
 }
 
 /// An HTTP server that returns canned responses and handles one connection at a time.

@@ -10,14 +10,14 @@ use crate::LogLine;
 const TRUSTED_TARGETS: &[&str] = &[
     "hermod_storage",
     "hermod_wal",
-    "crate::server",
-    "crate::http::tls",
+    "hermod_api::http::accept",
+    "hermod_api::http::tls",
+    "hermod_api::server::listener",
     "hermod::data_log",
     "hermod::node",
-    "hermod::platform::compatibility",
-    "hermod::platform::leases",
+    "hermod::platform::cluster::worker_gateway",
+    "hermod::platform::documents::compatibility",
     "hermod::platform::metadata",
-    "hermod::platform::worker_gateway",
 ];
 
 /// Log message prefixes from other modules that Viewers may see. They must match the logged

@@ -1,0 +1,84 @@
+//! The connector catalog, connection tests and discovery.
+
+use async_trait::async_trait;
+use hermod_api::platform::{
+    ConnectorDescriptor, ConnectorDirection, ConnectorService, DatasetSampleRequest,
+    DiscoveryResponse, DocumentDiagnostic, extended,
+};
+use hermod_sdk::access::ResourceUse;
+use hermod_storage::{Kind, ObjectKey};
+use serde_json::Value;
+
+use super::ApiBackend;
+use crate::{
+    admin::discovery::{self, DiscoveryTarget},
+    platform::documents::{
+        catalog::{self, ProbeTarget},
+        compatibility::CONNECTORS,
+        probe,
+    },
+};
+
+#[async_trait]
+impl ConnectorService for ApiBackend {
+    fn connectors(&self) -> &[ConnectorDescriptor] {
+        if self.core.compatibility.all_support(CONNECTORS) {
+            catalog::connectors()
+        } else {
+            catalog::compatible_connectors()
+        }
+    }
+
+    fn validate_connection(
+        &self,
+        direction: ConnectorDirection,
+        document: &Value,
+    ) -> Vec<DocumentDiagnostic> {
+        let kind = match direction {
+            ConnectorDirection::Source => Kind::Source,
+            ConnectorDirection::Sink => Kind::Sink,
+        };
+        let owner = ObjectKey::new(kind, document["id"].as_str().unwrap_or_default());
+        let decrypted = self.core.decrypt_document(&owner, document.clone());
+        let decrypted = decrypted.as_ref().unwrap_or(document);
+        let mut problems = catalog::validate_connection(direction, decrypted);
+        problems.extend(
+            self.core
+                .compatibility
+                .check_connection(direction, document),
+        );
+        problems
+    }
+
+    fn resources(&self, direction: ConnectorDirection, document: &Value) -> Vec<ResourceUse> {
+        match direction {
+            ConnectorDirection::Source => hermod_connectors::source_resources(document),
+            ConnectorDirection::Sink => hermod_connectors::sink_resources(document),
+        }
+    }
+
+    async fn test_connection(
+        &self,
+        direction: ConnectorDirection,
+        document: Value,
+    ) -> extended::ExtendedConnectionTestResult {
+        match self.core.member_documents(direction, &document).await {
+            Ok(members) => probe::probe(direction, &document, &members).await,
+            Err(problem) => probe::invalid_config(problem),
+        }
+    }
+
+    async fn discover(
+        &self,
+        direction: ConnectorDirection,
+        document: Value,
+        sample: Option<DatasetSampleRequest>,
+    ) -> Result<DiscoveryResponse, String> {
+        let members = self.core.member_documents(direction, &document).await?;
+        let target = match catalog::configure(direction, &document, &members)? {
+            ProbeTarget::Source(source) => DiscoveryTarget::Source(source),
+            ProbeTarget::Sink(sink) => DiscoveryTarget::Sink(sink),
+        };
+        discovery::discover(target, sample).await
+    }
+}

@@ -1,0 +1,40 @@
+//! Encryption of connector secrets.
+
+use std::time::Duration;
+
+use hermod_api::platform::{PlatformError, PlatformErrorKind, SecretService};
+use hermod_storage::ObjectKey;
+use serde_json::{Value, json};
+
+use super::ApiBackend;
+
+impl SecretService for ApiBackend {
+    fn encrypt(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError> {
+        let key = self.core.key.get().ok_or_else(no_key)?;
+        let text = key
+            .seal(&owner.to_string(), plain.to_string().as_bytes())
+            .map_err(|error| {
+                PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
+            })?;
+        Ok(json!({"$sealed": text}))
+    }
+
+    fn decrypt(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError> {
+        let key = self.core.key.get().ok_or_else(no_key)?;
+        let mut value = sealed.clone();
+        key.unseal_all(&mut value, &owner.to_string())
+            .map_err(|error| {
+                PlatformError::new(PlatformErrorKind::Conflict, format!("a secret {error}"))
+            })?;
+        Ok(value)
+    }
+}
+
+fn no_key() -> PlatformError {
+    let mut error = PlatformError::new(
+        PlatformErrorKind::Unavailable,
+        "this node does not have the store encryption key yet",
+    );
+    error.retry_after = Some(Duration::from_secs(1));
+    error
+}

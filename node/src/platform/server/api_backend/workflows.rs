@@ -1,0 +1,198 @@
+//! Workflow validation, status and control.
+
+use async_trait::async_trait;
+use hermod_api::{
+    ForwardedRequest, ForwardedResponse, handle_or_forward,
+    platform::{
+        BufferedMessagePage, DocumentDiagnostic, EndpointClaim, MessageQuery, PlatformError,
+        ResendMessagesRequest, ResendMessagesResponse, SinkControlCommand, TapPollResponse,
+        TapQuery, WorkflowService, WorkflowTraceView, extended,
+    },
+};
+use hermod_sdk::{Message, SourceCommand};
+use serde_json::Value;
+
+use super::ApiBackend;
+use crate::platform::{
+    cluster::rpc::{self, NodeRuntimeRequest},
+    documents::{catalog, trace},
+    scheduler::{
+        cluster_status::{self, WorkflowOwner},
+        grpc_sources,
+    },
+    services::{
+        handler::{list_retained, send_source_command},
+        retained, sink_controls,
+    },
+};
+
+#[async_trait]
+impl WorkflowService for ApiBackend {
+    fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
+        // Validate encrypted values too, so that anything that can be saved can also run.
+        let decrypted = self.core.decrypt_bundle(bundle.clone());
+        let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
+        problems.extend(self.core.compatibility.check_bundle(bundle));
+        problems.extend(grpc_sources::warning(&self.server, bundle));
+        problems
+    }
+
+    async fn claim_endpoints(
+        &self,
+        bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
+        self.core.paths.claim(self.core.registry(), bundle).await
+    }
+
+    fn trace(
+        &self,
+        workflow: &Value,
+        message: Message,
+    ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>> {
+        trace::trace_message(workflow, message)
+    }
+
+    async fn statuses(&self) -> Vec<extended::ExtendedWorkflowStatus> {
+        self.collect_statuses(None).await
+    }
+
+    async fn statuses_of(&self, workflows: &[&str]) -> Vec<extended::ExtendedWorkflowStatus> {
+        self.collect_statuses(Some(workflows)).await
+    }
+
+    async fn status(
+        &self,
+        workflow: &str,
+    ) -> Result<Option<extended::ExtendedWorkflowStatus>, PlatformError> {
+        if let Some(status) = self.handler.status(workflow) {
+            return Ok(Some(status));
+        }
+        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.core, workflow).await {
+            let request = NodeRuntimeRequest::Status {
+                workflow: workflow.to_owned(),
+            };
+            let result = rpc::call_peer(&self.core, &peer, request).await;
+            if let Ok(Some(status)) = result {
+                return Ok(Some(status));
+            }
+        }
+        let only = Some(&[workflow][..]);
+        let mut statuses = cluster_status::reported(&self.core, only).await;
+        cluster_status::explain_unassigned(&self.core, &mut statuses, only).await;
+        Ok(statuses.remove(workflow).map(|reported| reported.status))
+    }
+
+    async fn tap(
+        &self,
+        workflow: &str,
+        query: &TapQuery,
+    ) -> Result<TapPollResponse, PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Tap {
+                    workflow: workflow.to_owned(),
+                    query: query.clone(),
+                };
+                rpc::call_peer(&self.core, &peer, request).await
+            }
+            // The local handler reports that the workflow is not running.
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                self.handler.taps.poll(&self.core, workflow, query)
+            }
+        }
+    }
+
+    async fn control_sink(
+        &self,
+        workflow: &str,
+        sink: &str,
+        order: &SinkControlCommand,
+    ) -> Result<(), PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Sink {
+                    workflow: workflow.to_owned(),
+                    sink: sink.to_owned(),
+                    order: order.clone(),
+                };
+                rpc::call_peer(&self.core, &peer, request).await
+            }
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                sink_controls::apply_command(&self.core, workflow, sink, order)
+            }
+        }
+    }
+
+    async fn command_source(
+        &self,
+        workflow: &str,
+        command: SourceCommand,
+    ) -> Result<(), PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Source {
+                    workflow: workflow.to_owned(),
+                    command,
+                };
+                rpc::call_peer(&self.core, &peer, request).await
+            }
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                send_source_command(&self.core, workflow, command).await
+            }
+        }
+    }
+
+    async fn messages(
+        &self,
+        workflow: &str,
+        query: &MessageQuery,
+    ) -> Result<BufferedMessagePage, PlatformError> {
+        list_retained(&self.handler, workflow, query).await
+    }
+
+    async fn resend_messages(
+        &self,
+        workflow: &str,
+        selection: &ResendMessagesRequest,
+    ) -> Result<ResendMessagesResponse, PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::SendAgain {
+                    workflow: workflow.to_owned(),
+                    which: selection.clone(),
+                };
+                rpc::call_peer(&self.core, &peer, request).await
+            }
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                retained::resend(&self.core, workflow, selection).await
+            }
+        }
+    }
+
+    async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError> {
+        Ok(handle_or_forward(&*self.server, request).await)
+    }
+}
+
+impl ApiBackend {
+    /// Returns the statuses of all workflows, or of the given ones, as known to this node.
+    async fn collect_statuses(
+        &self,
+        only: Option<&[&str]>,
+    ) -> Vec<extended::ExtendedWorkflowStatus> {
+        let mut all = cluster_status::reported(&self.core, only).await;
+        cluster_status::explain_unassigned(&self.core, &mut all, only).await;
+        // For workflows that run or have failed here, the local status is the most accurate.
+        let local = match (&self.handler.worker, only) {
+            (None, _) => Vec::new(),
+            (Some(worker), None) => worker.statuses(),
+            (Some(worker), Some(ids)) => ids.iter().filter_map(|id| worker.status(id)).collect(),
+        };
+        for mut status in local {
+            status.nodes.clear();
+            status.edges.clear();
+            all.insert(status.workflow.clone(), status.into());
+        }
+        all.into_values().map(|reported| reported.status).collect()
+    }
+}
