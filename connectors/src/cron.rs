@@ -1,10 +1,9 @@
 //! The `cron` source: emits a message on a schedule to trigger periodic work.
 
-pub(crate) mod schedule;
-
 use std::time::Duration;
 
 use async_trait::async_trait;
+use hermod_connectors_kit::schedule::CronSchedule;
 use hermod_sdk::{
     ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
     ConnectorStability, DeliveryGuarantee, ErrorKind, Message, Position, ReadLimit, ReadOutcome,
@@ -15,8 +14,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::sleep;
-
-use schedule::CronSchedule;
 
 /// Maximum time to sleep before checking the clock again, since it may be adjusted in the meantime.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(20);

@@ -3,60 +3,36 @@
 //! Two sorted slices, [`SOURCES`] and [`SINKS`], are the only connector registries. Validation,
 //! forms, the reference documentation and the examples are all derived from them.
 //!
+//! The connectors live in one crate per family, in the directories next to this crate's `src/`.
+//! This crate re-exports them, and holds the few that belong to no family or need several.
+//!
 //! # Adding a connector
-//! 1. Create a module named after the system: `kafka.rs` with a `kafka/` directory next to it, and
-//!    `mod kafka;` here. A system's source and sink share the module. Code that several systems
-//!    need belongs in `connection` and `text`.
-//! 2. Add its entry to [`SOURCES`] or [`SINKS`].
+//! 1. In the family's crate, create a module named after the system: `kafka.rs` with a `kafka/`
+//!    directory next to it. A system's source and sink share the module. Families do not depend on
+//!    each other; code that several need belongs in `hermod-connectors-kit`.
+//! 2. Re-export its public types here, and add its entry to [`SOURCES`] or [`SINKS`].
 //!
 //! If the connector needs a heavy client library, make that an optional dependency behind a Cargo
-//! feature named after the system. Put `#[cfg(feature = "kafka")]` on the `mod` and the entry, and
-//! add an entry with `#[cfg(not(feature = "kafka"))]` to `UNBUILT_SOURCES` or `UNBUILT_SINKS`. A
-//! workflow that uses the type then gets an error saying that this binary was built without it.
+//! feature named after the system, and forward the feature from this crate. Put
+//! `#[cfg(feature = "kafka")]` on the `mod`, the re-export and the entry, and add an entry with
+//! `#[cfg(not(feature = "kafka"))]` to `UNBUILT_SOURCES` or `UNBUILT_SINKS`. A workflow that uses
+//! the type then gets an error saying that this binary was built without it.
 //! "Writing a connector" in the manual describes what the module should contain.
 //!
 //! This crate does not depend on the engine or on workflows. The engine handles batching, retries
 //! and dead letters, and a connector only reports the outcome of each message.
 //!
 //! ```
-//! let entry = hermod_connectors::sink("file").expect("`file` is registered");
+//! let entry = sink("file").expect("`file` is registered");
 //! assert!(entry.configure(&entry.example()).is_ok());
 //! ```
 
 mod compat;
-mod connection;
 mod cron;
-mod elasticsearch;
-mod file;
 mod generator;
 mod group;
-mod http;
-mod idempotency;
-#[cfg(feature = "kafka")]
-mod kafka;
-#[cfg(feature = "mongodb")]
-mod mongodb;
-mod mqtt;
-mod mysql;
-#[cfg(feature = "nats")]
-mod nats;
-#[cfg(feature = "objects")]
-mod objects;
-mod postgres;
-mod push;
-#[cfg(feature = "rabbitmq")]
-mod rabbitmq;
-#[cfg(feature = "redis")]
-mod redis;
 mod resources;
-mod sql;
 mod sql_query;
-mod sqlite;
-mod sse;
-mod stdout;
-mod text;
-mod unreadable;
-mod websocket;
 
 use std::sync::LazyLock;
 
@@ -64,164 +40,171 @@ use hermod_sdk::{SinkEntry, SourceEntry};
 
 #[doc(hidden)]
 pub use compat::*;
-pub use connection::{
-    access::{AuthSettings, TlsSettings},
-    proxy::ProxySettings,
-    service::WebAccess,
-};
 pub use cron::{CronCatchUp, CronConfig, CronPosition, CronSource};
-pub use elasticsearch::{ElasticsearchOperation, ElasticsearchOptions, ElasticsearchSink};
-pub use file::{
-    Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition, FileSink,
-    FileSinkConfig, FileSinkSettings, FileSource, FileSourceConfig, JsonLayout, LineEnd,
-    LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
-};
 pub use generator::{GeneratorConfig, GeneratorPosition, GeneratorSource};
 pub use group::{FailoverConfig, FailoverStrategy, RoundRobinConfig};
-pub use http::source::{
-    HttpChangeTracking, HttpFormat, HttpPagination, HttpPollingSource, HttpPosition,
-    HttpSourceConfig, HttpSourceMethod, HttpTimeFormat, HttpTimeUnit,
-};
-pub use http::{HttpMethod, HttpMode, HttpOptions, HttpSink, HttpSinkConfig, HttpSinkConnector};
-pub use idempotency::IdempotencyKeys;
 #[cfg(feature = "kafka")]
-pub use kafka::{
+pub use hermod_connectors_brokers::kafka::{
     KafkaAuth, KafkaCompression, KafkaLossPolicy, KafkaMechanism, KafkaOffset, KafkaSink,
     KafkaSinkConfig, KafkaSource, KafkaSourceConfig, KafkaStart,
 };
-#[cfg(feature = "mongodb")]
-pub use mongodb::{
-    MongodbDocumentLayout, MongodbIdType, MongodbImages, MongodbOperation, MongodbPosition,
-    MongodbServer, MongodbSink, MongodbSinkConfig, MongodbSnapshot, MongodbSource,
-    MongodbSourceConfig,
-};
-pub use mqtt::{
+pub use hermod_connectors_brokers::mqtt::{
     MqttAccess, MqttPosition, MqttSink, MqttSinkConfig, MqttSource, MqttSourceConfig, MqttVersion,
 };
-pub use mysql::cdc::{
-    MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, MysqlSnapshot, MysqlSnapshotProgress,
-    MysqlSnapshotRequest, MysqlSnapshotWatermark,
-};
-pub use mysql::{MysqlOptions, MysqlSink, MysqlTlsMode};
 #[cfg(feature = "nats")]
-pub use nats::{
+pub use hermod_connectors_brokers::nats::{
     NatsConfig, NatsConnectionConfig, NatsCoreConfig, NatsCoreOptions, NatsCoreSequence,
     NatsCoreSink, NatsCoreSource, NatsJetStreamSink, NatsJetStreamSource, NatsLossPolicy,
     NatsOptions, NatsStart, NatsStreamPosition,
 };
-#[cfg(feature = "objects")]
-pub use objects::{
-    AzureBlob, Gcs, ObjectCompression, ObjectErrorPolicy, ObjectFormat, ObjectInputFormat,
-    ObjectOrder, ObjectService, ObjectSink, ObjectSinkConfig, ObjectSource, ObjectSourceConfig,
-    ObjectSourceProgress, S3,
-};
-pub use postgres::cdc::{
-    Lsn, ParseLsnError, PostgresCdcConfig, PostgresCdcPosition, PostgresCdcSource,
-    PostgresResnapshotState, PostgresSlot, PostgresSnapshot, PostgresSnapshotState,
-};
-pub use postgres::{
-    PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
-    PostgresSink, PostgresSinkConfig, PostgresSslMode, PostgresTable, PostgresTlsMode,
-    YugabyteOptions, YugabyteTables,
-};
-pub use push::{
-    GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookConfig, WebhookSource,
-};
 #[cfg(feature = "rabbitmq")]
-pub use rabbitmq::{
+pub use hermod_connectors_brokers::rabbitmq::{
     RabbitmqAccess, RabbitmqLossPolicy, RabbitmqQueueConfig, RabbitmqQueueOptions,
     RabbitmqQueuePosition, RabbitmqQueueSink, RabbitmqQueueSource, RabbitmqQueueType,
     RabbitmqStartFrom, RabbitmqStreamConfig, RabbitmqStreamOptions, RabbitmqStreamPosition,
     RabbitmqStreamSink, RabbitmqStreamSource,
 };
 #[cfg(feature = "redis")]
-pub use redis::{
+pub use hermod_connectors_brokers::redis::{
     RedisFields, RedisLossPolicy, RedisServer, RedisSinkConfig, RedisSourceConfig, RedisStartFrom,
     RedisStreamPosition, RedisStreamSink, RedisStreamSource,
 };
-pub use resources::{sink_resources, source_resources};
-pub use sql::{SqlDelete, SqlHistory, SqlMapping, SqlNewColumn};
-pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource};
-pub use sqlite::{SqliteSink, SqliteSinkOptions};
-pub use sse::{SsePosition, SseSink, SseSinkConfig, SseSource, SseSourceConfig};
-pub use stdout::{StdoutSink, StdoutSinkConfig};
-pub use websocket::{
+pub use hermod_connectors_documents::elasticsearch::{
+    ElasticsearchOperation, ElasticsearchOptions, ElasticsearchSink,
+};
+#[cfg(feature = "mongodb")]
+pub use hermod_connectors_documents::mongodb::{
+    MongodbDocumentLayout, MongodbIdType, MongodbImages, MongodbOperation, MongodbPosition,
+    MongodbServer, MongodbSink, MongodbSinkConfig, MongodbSnapshot, MongodbSource,
+    MongodbSourceConfig,
+};
+pub use hermod_connectors_files::file::{
+    Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition, FileSink,
+    FileSinkConfig, FileSinkSettings, FileSource, FileSourceConfig, JsonLayout, LineEnd,
+    LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
+};
+#[cfg(feature = "objects")]
+pub use hermod_connectors_files::objects::{
+    AzureBlob, Gcs, ObjectCompression, ObjectErrorPolicy, ObjectFormat, ObjectInputFormat,
+    ObjectOrder, ObjectService, ObjectSink, ObjectSinkConfig, ObjectSource, ObjectSourceConfig,
+    ObjectSourceProgress, S3,
+};
+pub use hermod_connectors_files::stdout::{StdoutSink, StdoutSinkConfig};
+pub use hermod_connectors_kit::connection::{
+    access::{AuthSettings, TlsSettings},
+    proxy::ProxySettings,
+    service::WebAccess,
+};
+pub use hermod_connectors_kit::idempotency::IdempotencyKeys;
+pub use hermod_connectors_mysql::source::{
+    MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, MysqlSnapshot, MysqlSnapshotProgress,
+    MysqlSnapshotRequest, MysqlSnapshotWatermark,
+};
+pub use hermod_connectors_mysql::{MysqlOptions, MysqlSink, MysqlTlsMode};
+pub use hermod_connectors_postgres::source::{
+    Lsn, ParseLsnError, PostgresCdcConfig, PostgresCdcPosition, PostgresCdcSource,
+    PostgresResnapshotState, PostgresSlot, PostgresSnapshot, PostgresSnapshotState,
+};
+pub use hermod_connectors_postgres::{
+    PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
+    PostgresSink, PostgresSinkConfig, PostgresSslMode, PostgresTable, YugabyteOptions,
+    YugabyteTables,
+};
+pub use hermod_connectors_sql::sink::{SqlDelete, SqlHistory, SqlMapping, SqlNewColumn};
+pub use hermod_connectors_sql::sqlite::{SqliteSink, SqliteSinkOptions};
+pub use hermod_connectors_sql::tls_mode::PostgresTlsMode;
+pub use hermod_connectors_web::http::source::{
+    HttpChangeTracking, HttpFormat, HttpPagination, HttpPollingSource, HttpPosition,
+    HttpSourceConfig, HttpSourceMethod, HttpTimeFormat, HttpTimeUnit,
+};
+pub use hermod_connectors_web::http::{
+    HttpMethod, HttpMode, HttpOptions, HttpSink, HttpSinkConfig, HttpSinkConnector,
+};
+pub use hermod_connectors_web::push::{
+    GraphqlConfig, GraphqlSource, GrpcConfig, GrpcSource, WebhookConfig, WebhookSource,
+};
+pub use hermod_connectors_web::sse::{
+    SsePosition, SseSink, SseSinkConfig, SseSource, SseSourceConfig,
+};
+pub use hermod_connectors_web::websocket::{
     WebSocketAccess, WebSocketConfig, WebSocketOptions, WebSocketPosition, WebSocketSink,
     WebSocketSource,
 };
+pub use resources::{sink_resources, source_resources};
+pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource};
 
 /// All source types, sorted by name.
 pub static SOURCES: &[SourceEntry] = &[
     #[cfg(feature = "objects")]
-    SourceEntry::of::<objects::ObjectSource<objects::AzureBlob>>(),
-    SourceEntry::of::<cron::CronSource>(),
-    SourceEntry::of::<file::LocalFilesSource>(),
+    SourceEntry::of::<ObjectSource<AzureBlob>>(),
+    SourceEntry::of::<CronSource>(),
+    SourceEntry::of::<LocalFilesSource>(),
     #[cfg(feature = "objects")]
-    SourceEntry::of::<objects::ObjectSource<objects::Gcs>>(),
-    SourceEntry::of::<generator::GeneratorSource>(),
-    SourceEntry::push::<push::GraphqlSource>(),
-    SourceEntry::push::<push::GrpcSource>(),
-    SourceEntry::of::<http::source::HttpPollingSource>(),
+    SourceEntry::of::<ObjectSource<Gcs>>(),
+    SourceEntry::of::<GeneratorSource>(),
+    SourceEntry::push::<GraphqlSource>(),
+    SourceEntry::push::<GrpcSource>(),
+    SourceEntry::of::<HttpPollingSource>(),
     #[cfg(feature = "kafka")]
-    SourceEntry::of::<kafka::KafkaSource>(),
+    SourceEntry::of::<KafkaSource>(),
     #[cfg(feature = "mongodb")]
-    SourceEntry::of::<mongodb::MongodbSource>(),
-    SourceEntry::of::<mqtt::MqttSource>(),
-    SourceEntry::of::<mysql::cdc::MysqlCdcSource>(),
+    SourceEntry::of::<MongodbSource>(),
+    SourceEntry::of::<MqttSource>(),
+    SourceEntry::of::<MysqlCdcSource>(),
     #[cfg(feature = "nats")]
-    SourceEntry::of::<nats::NatsJetStreamSource>(),
+    SourceEntry::of::<NatsJetStreamSource>(),
     #[cfg(feature = "nats")]
-    SourceEntry::of::<nats::NatsCoreSource>(),
-    SourceEntry::of::<postgres::cdc::PostgresCdcSource>(),
+    SourceEntry::of::<NatsCoreSource>(),
+    SourceEntry::of::<PostgresCdcSource>(),
     #[cfg(feature = "rabbitmq")]
-    SourceEntry::of::<rabbitmq::RabbitmqStreamSource>(),
+    SourceEntry::of::<RabbitmqStreamSource>(),
     #[cfg(feature = "rabbitmq")]
-    SourceEntry::of::<rabbitmq::RabbitmqQueueSource>(),
+    SourceEntry::of::<RabbitmqQueueSource>(),
     #[cfg(feature = "redis")]
-    SourceEntry::of::<redis::RedisStreamSource>(),
+    SourceEntry::of::<RedisStreamSource>(),
     #[cfg(feature = "objects")]
-    SourceEntry::of::<objects::ObjectSource<objects::S3>>(),
-    SourceEntry::of::<sql_query::SqlQuerySource>(),
-    SourceEntry::of::<sse::SseSource>(),
-    SourceEntry::push::<push::WebhookSource>(),
-    SourceEntry::of::<websocket::WebSocketSource>(),
+    SourceEntry::of::<ObjectSource<S3>>(),
+    SourceEntry::of::<SqlQuerySource>(),
+    SourceEntry::of::<SseSource>(),
+    SourceEntry::push::<WebhookSource>(),
+    SourceEntry::of::<WebSocketSource>(),
 ];
 
 /// All sink types, sorted by name.
 pub static SINKS: &[SinkEntry] = &[
     #[cfg(feature = "objects")]
-    SinkEntry::of::<objects::ObjectSink<objects::AzureBlob>>(),
-    SinkEntry::of::<elasticsearch::ElasticsearchSink>(),
-    SinkEntry::group::<group::FailoverConfig>(),
-    SinkEntry::of::<file::FileAppender>(),
+    SinkEntry::of::<ObjectSink<AzureBlob>>(),
+    SinkEntry::of::<ElasticsearchSink>(),
+    SinkEntry::group::<FailoverConfig>(),
+    SinkEntry::of::<FileAppender>(),
     #[cfg(feature = "objects")]
-    SinkEntry::of::<objects::ObjectSink<objects::Gcs>>(),
-    SinkEntry::of::<http::HttpSinkConnector>(),
+    SinkEntry::of::<ObjectSink<Gcs>>(),
+    SinkEntry::of::<HttpSinkConnector>(),
     #[cfg(feature = "kafka")]
-    SinkEntry::of::<kafka::KafkaSink>(),
+    SinkEntry::of::<KafkaSink>(),
     #[cfg(feature = "mongodb")]
-    SinkEntry::of::<mongodb::MongodbSink>(),
-    SinkEntry::of::<mqtt::MqttSink>(),
-    SinkEntry::of::<mysql::MysqlSink>(),
+    SinkEntry::of::<MongodbSink>(),
+    SinkEntry::of::<MqttSink>(),
+    SinkEntry::of::<MysqlSink>(),
     #[cfg(feature = "nats")]
-    SinkEntry::of::<nats::NatsJetStreamSink>(),
+    SinkEntry::of::<NatsJetStreamSink>(),
     #[cfg(feature = "nats")]
-    SinkEntry::of::<nats::NatsCoreSink>(),
-    SinkEntry::of::<postgres::PostgresTable>(),
+    SinkEntry::of::<NatsCoreSink>(),
+    SinkEntry::of::<PostgresTable>(),
     #[cfg(feature = "rabbitmq")]
-    SinkEntry::of::<rabbitmq::RabbitmqStreamSink>(),
+    SinkEntry::of::<RabbitmqStreamSink>(),
     #[cfg(feature = "rabbitmq")]
-    SinkEntry::of::<rabbitmq::RabbitmqQueueSink>(),
+    SinkEntry::of::<RabbitmqQueueSink>(),
     #[cfg(feature = "redis")]
-    SinkEntry::of::<redis::RedisStreamSink>(),
-    SinkEntry::group::<group::RoundRobinConfig>(),
+    SinkEntry::of::<RedisStreamSink>(),
+    SinkEntry::group::<RoundRobinConfig>(),
     #[cfg(feature = "objects")]
-    SinkEntry::of::<objects::ObjectSink<objects::S3>>(),
-    SinkEntry::of::<sqlite::SqliteSink>(),
-    SinkEntry::of::<sse::SseSink>(),
-    SinkEntry::of::<stdout::StdoutSink>(),
-    SinkEntry::of::<websocket::WebSocketSink>(),
-    SinkEntry::of::<postgres::YugabyteTables>(),
+    SinkEntry::of::<ObjectSink<S3>>(),
+    SinkEntry::of::<SqliteSink>(),
+    SinkEntry::of::<SseSink>(),
+    SinkEntry::of::<StdoutSink>(),
+    SinkEntry::of::<WebSocketSink>(),
+    SinkEntry::of::<YugabyteTables>(),
 ];
 
 /// Source types whose Cargo feature is disabled.

@@ -89,7 +89,8 @@ impl<'a> ResourceFinder<'a> {
         }
         if let (Some(directory), Some(pattern)) = (self.text("/local_path"), self.text("/pattern"))
         {
-            let files = crate::file::files_to_vet(directory.as_ref(), pattern).into_iter();
+            let files = hermod_connectors_files::file::files_to_vet(directory.as_ref(), pattern)
+                .into_iter();
             self.add(
                 "/pattern",
                 files.map(|path| ExternalResource::Path(path, FileAccess::Read)),

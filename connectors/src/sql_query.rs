@@ -3,14 +3,14 @@
 //! Rows are read with keyset pagination, ordered by an incrementing column or by their key. A
 //! position is therefore the values of one row, and nothing stays open between pages.
 //!
-//! - [`config`]: configuration; [`source`]: the source trait implementation; [`check`]: preflight
-//!   checks.
-//! - [`poller`]: the polling task; [`watermark`]: the bound below which no more rows can appear;
-//!   [`position`]: the source position.
-//! - [`reader`]: the database-specific interface, implemented in each database's own directory.
+//! - [`config`]: configuration, and the choice of the database's reader; [`source`]: the source
+//!   trait implementation; [`check`]: preflight checks.
+//! - [`poller`]: the polling task; [`order`]: the sort columns; [`watermark`]: the bound below
+//!   which no more rows can appear; [`position`]: the source position.
 //! - [`lookup`]: row lookups by key for workflow steps; [`placeholders`]: placeholders in
 //!   user-written statements.
-//! - [`select`]: builds the statement for a page; [`rows`]: converts rows to messages.
+//!
+//! The interface that each database implements is [`hermod_connectors_sql::query`].
 
 mod check;
 mod config;
@@ -19,9 +19,6 @@ mod order;
 mod placeholders;
 mod poller;
 mod position;
-pub(crate) mod reader;
-pub(crate) mod rows;
-pub(crate) mod select;
 mod source;
 mod watermark;
 

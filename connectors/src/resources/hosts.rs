@@ -94,12 +94,14 @@ pub(super) fn from_connection_string(
     };
     // A string that fails to parse here is also rejected by validation.
     let (servers, tls_files) = match protocol {
-        "postgres" => crate::postgres::connection_targets(text).unwrap_or_default(),
-        "mysql" => crate::mysql::connection_targets(text, port).unwrap_or_default(),
+        "postgres" => hermod_connectors_postgres::connection_targets(text).unwrap_or_default(),
+        "mysql" => hermod_connectors_mysql::connection_targets(text, port).unwrap_or_default(),
         #[cfg(feature = "mongodb")]
-        "mongodb" => crate::mongodb::connection_targets(text, port).unwrap_or_default(),
+        "mongodb" => {
+            hermod_connectors_documents::mongodb::connection_targets(text, port).unwrap_or_default()
+        }
         "sqlite" => {
-            let path = crate::sqlite::reader::path_in(text);
+            let path = hermod_connectors_sql::sqlite::reader::path_in(text);
             return vec![ExternalResource::Path(path, FileAccess::Read)];
         }
         "nats" | "nats_core" => return from_list(text, default_port("nats", None)),

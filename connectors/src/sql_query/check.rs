@@ -1,5 +1,14 @@
 //! Preflight checks, discovery and sampling.
 
+use hermod_connectors_kit::finding::finding;
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    query::{
+        reader::{SqlQueryOrigin, SqlResultDescription},
+        rows::SqlRowEncoder,
+        select::OrderedSelectBuilder,
+    },
+};
 use hermod_sdk::{
     ColumnKind, ConnectorError, Dataset, FindingSeverity, Message, PreflightFinding, RowSchema,
 };
@@ -7,12 +16,8 @@ use hermod_sdk::{
 use super::{
     SqlQueryConfig, SqlQueryPosition,
     poller::{SqlQueryPoller, null_sort_key},
-    reader::{SqlQueryOrigin, SqlResultDescription},
-    rows::SqlRowEncoder,
-    select::OrderedSelectBuilder,
     watermark::NO_TRANSACTION_INFO,
 };
-use crate::sql::{finding::finding, name::SqlTableName};
 
 /// Reports problems with the configuration, and describes how the source would read.
 pub(super) async fn check(

@@ -2,19 +2,22 @@
 
 use std::path::PathBuf;
 
+use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_mysql::reader::MysqlReader;
+use hermod_connectors_postgres::reader::PostgresReader;
+use hermod_connectors_sql::{
+    name::{SqlTableName, TableNameTemplate},
+    query::{
+        config::SqlReaderConfig,
+        reader::{SqlQueryOrigin, SqlQueryReader},
+    },
+    sqlite::reader::SqliteReader,
+    tls_mode::PostgresTlsMode,
+};
 use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-
-use super::reader::{SqlQueryOrigin, SqlQueryReader};
-use crate::{
-    connection::{access::TlsSettings, proxy::ProxySettings},
-    mysql::reader::MysqlReader,
-    postgres::{PostgresTlsMode, reader::PostgresReader},
-    sql::name::{SqlTableName, TableNameTemplate},
-    sqlite::reader::SqliteReader,
-};
 
 /// The type of database to query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -180,10 +183,11 @@ impl SqlQueryConfig {
     pub(super) async fn connect(&self) -> Result<Box<dyn SqlQueryReader>, ConnectorError> {
         let address = self.connection_string.as_ref().map(Secret::resolve);
         let address = address.transpose()?;
+        let config = self.reader_config();
         Ok(match self.driver(address.as_deref()) {
-            Some(SqlDriver::Postgres) => Box::new(PostgresReader::connect(self).await?),
-            Some(SqlDriver::Mysql) => Box::new(MysqlReader::connect(self).await?),
-            Some(SqlDriver::Sqlite) => Box::new(SqliteReader::connect(self).await?),
+            Some(SqlDriver::Postgres) => Box::new(PostgresReader::connect(&config).await?),
+            Some(SqlDriver::Mysql) => Box::new(MysqlReader::connect(&config).await?),
+            Some(SqlDriver::Sqlite) => Box::new(SqliteReader::connect(&config).await?),
             None => {
                 let message = "cannot determine the type of database from the connection string";
                 return Err(ConnectorError::new(ErrorKind::Auth, message)
@@ -213,6 +217,25 @@ impl SqlQueryConfig {
             ConnectorError::new(ErrorKind::Auth, message)
         })
     }
+
+    /// Returns the settings that a reader connects with.
+    fn reader_config(&self) -> SqlReaderConfig {
+        SqlReaderConfig {
+            connection_string: self.connection_string.clone(),
+            path: self.path.clone(),
+            host: self.host.clone(),
+            port: self.port,
+            user: self.user.clone(),
+            password: self.password.clone(),
+            dbname: self.dbname.clone(),
+            sslmode: self.sslmode,
+            sslrootcert: self.sslrootcert.clone(),
+            tls: self.tls.clone(),
+            proxy: self.proxy.clone(),
+            timeout_ms: self.timeout_ms,
+            connect_timeout_ms: self.connect_timeout_ms,
+        }
+    }
 }
 
 impl ConnectorConfig for SqlQueryConfig {
@@ -226,8 +249,12 @@ impl ConnectorConfig for SqlQueryConfig {
             problems.add("/driver", message);
         }
         match driver {
-            Some(SqlDriver::Postgres) => crate::postgres::reader::check(self, problems),
-            Some(SqlDriver::Mysql) => crate::mysql::reader::check(self, problems),
+            Some(SqlDriver::Postgres) => {
+                hermod_connectors_postgres::reader::check(&self.reader_config(), problems)
+            }
+            Some(SqlDriver::Mysql) => {
+                hermod_connectors_mysql::reader::check(&self.reader_config(), problems)
+            }
             _ => {}
         }
         if self.path.is_some() && (self.host.is_some() || address.is_some()) {

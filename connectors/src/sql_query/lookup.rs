@@ -4,6 +4,12 @@
 //! for many keys are combined into one statement that tags each result with the index of its key.
 
 use async_trait::async_trait;
+use hermod_connectors_sql::query::{
+    cursor::SqlCursorValue,
+    reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+    rows::SqlRowEncoder,
+    select::BoundSelect,
+};
 use hermod_sdk::{
     Column, ColumnKind, ConfigProblems, ConnectorError, Decimal, ErrorKind, ErrorPolicy, Lookup,
     LookupQuery, LookupResult, Secret,
@@ -11,14 +17,7 @@ use hermod_sdk::{
 use serde_json::Value;
 use tokio::sync::Mutex;
 
-use super::{
-    SqlQueryConfig,
-    config::SqlDriver,
-    placeholders::SqlStatementTemplate,
-    reader::{SqlCursorValue, SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
-    rows::SqlRowEncoder,
-    select::BoundSelect,
-};
+use super::{SqlQueryConfig, config::SqlDriver, placeholders::SqlStatementTemplate};
 
 /// Maximum number of keys per statement. SQLite allows at most 500 terms in a compound SELECT.
 const KEYS_MAX: usize = 100;

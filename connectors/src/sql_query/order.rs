@@ -1,8 +1,9 @@
 //! Determines the columns that rows are ordered by.
 
+use hermod_connectors_sql::query::reader::SqlResultDescription;
 use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind};
 
-use super::{SqlQueryConfig, reader::SqlResultDescription};
+use super::SqlQueryConfig;
 
 /// The sort order, as column indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,20 +2,19 @@
 
 use std::time::Duration;
 
+use hermod_connectors_sql::query::{
+    cursor::SqlCursorValue,
+    reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+    rows::{FetchedSqlRow, SqlRowEncoder},
+    select::{BoundSelect, OrderedSelectBuilder},
+};
 use hermod_sdk::{ConnectorError, ErrorKind, Message};
 use tokio::{
     sync::{mpsc::Sender, watch},
     time::{sleep, timeout},
 };
 
-use super::{
-    SqlQueryConfig,
-    order::SqlSortOrder,
-    position::{SqlCursorValue, SqlQueryPosition},
-    reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
-    rows::{FetchedSqlRow, SqlRowEncoder},
-    select::{BoundSelect, OrderedSelectBuilder},
-};
+use super::{SqlQueryConfig, order::SqlSortOrder, position::SqlQueryPosition};
 
 /// Target page size in bytes, estimated from the previous page.
 const PAGE_BYTES: usize = 4 << 20;

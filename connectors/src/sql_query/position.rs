@@ -2,10 +2,9 @@
 
 use std::cmp::Ordering;
 
+use hermod_connectors_sql::query::cursor::SqlCursorValue;
 use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind, TypedPosition};
 use serde::{Deserialize, Serialize};
-
-use crate::sql::offset_table::decode_hex;
 
 /// The position of a `sql_query` source: the sort column values of the last row read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,125 +57,6 @@ impl SqlQueryPosition {
             "restore `incremental_column` and `key`, or reset the position to read all rows again",
         ))
     }
-}
-
-/// A value of a sort column, as the database formats it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum SqlCursorValue {
-    Number(String),
-    /// Text that sorts by character in every database, such as a timestamp or a UUID.
-    Plain(String),
-    /// Text whose order depends on the database's collation.
-    Text(String),
-    /// Bytes, hex-encoded.
-    Bytes(String),
-}
-
-impl SqlCursorValue {
-    /// Creates a value from the database's text format.
-    pub(crate) fn from_text(kind: ColumnKind, value: &[u8]) -> Self {
-        let text = || String::from_utf8_lossy(value).into_owned();
-        match kind {
-            ColumnKind::Integer | ColumnKind::Unsigned | ColumnKind::Decimal => {
-                Self::Number(text())
-            }
-            ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant => {
-                Self::from_timestamp(text())
-            }
-            _ => Self::Text(text()),
-        }
-    }
-
-    /// Creates a value from a timestamp. `infinity` and years without exactly four digits do not
-    /// sort by character.
-    pub(crate) fn from_timestamp(text: String) -> Self {
-        let year = text.split('-').next().unwrap_or_default();
-        let is_usual = year.len() == 4
-            && text
-                .bytes()
-                .all(|sign| b"0123456789-:. +TZ".contains(&sign));
-        if is_usual {
-            Self::Plain(text)
-        } else {
-            Self::Text(text)
-        }
-    }
-
-    pub(crate) fn from_bytes(value: &[u8]) -> Self {
-        let digits = value.iter().map(|byte| format!("{byte:02x}"));
-        Self::Bytes(digits.collect())
-    }
-
-    /// Returns whether the text is valid for this kind of value.
-    fn is_valid(&self) -> bool {
-        match self {
-            Self::Number(text) => text.parse::<f64>().is_ok(),
-            Self::Bytes(digits) => decode_hex(digits).is_some(),
-            Self::Plain(_) | Self::Text(_) => true,
-        }
-    }
-
-    /// Returns the error for a corrupt value. Using only part of it would select the wrong rows.
-    pub(crate) fn corrupt_error(&self, name: &str) -> ConnectorError {
-        let expected = match self {
-            Self::Bytes(_) => "hex-encoded bytes",
-            _ => "a number",
-        };
-        let message = format!(
-            "the position is corrupt: the value of `{name}` is `{}`, which is not {expected}",
-            self.text()
-        );
-        ConnectorError::new(ErrorKind::Corrupt, message)
-            .with_mend("reset the position to read all rows again")
-    }
-
-    /// Returns the value as text, hex-encoded for bytes.
-    pub(crate) fn text(&self) -> &str {
-        let (Self::Number(text) | Self::Plain(text) | Self::Text(text) | Self::Bytes(text)) = self;
-        text
-    }
-
-    /// Compares values as the database would, or returns `None` if only the database can.
-    pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
-        match (self, other) {
-            _ if self == other => Some(Ordering::Equal),
-            (Self::Number(one), Self::Number(other)) => compare_numbers(one, other),
-            (Self::Plain(one), Self::Plain(other)) | (Self::Bytes(one), Self::Bytes(other)) => {
-                Some(one.cmp(other))
-            }
-            _ => None,
-        }
-    }
-}
-
-/// Compares two numbers of any length digit by digit.
-fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
-    let parts = |text: &'_ str| -> Option<(bool, String, String)> {
-        let (is_negative, text) = match text.strip_prefix('-') {
-            Some(rest) => (true, rest),
-            None => (false, text),
-        };
-        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-        let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        let whole = whole.trim_start_matches('0').to_owned();
-        let fraction = fraction.trim_end_matches('0').to_owned();
-        (is_number(&whole) && is_number(&fraction)).then(|| {
-            let is_zero = whole.is_empty() && fraction.is_empty();
-            (is_negative && !is_zero, whole, fraction)
-        })
-    };
-    let ((minus, whole, fraction), (other_minus, other_whole, other_fraction)) =
-        (parts(one)?, parts(other)?);
-    let magnitude = (whole.len().cmp(&other_whole.len()))
-        .then_with(|| whole.cmp(&other_whole))
-        .then_with(|| fraction.cmp(&other_fraction));
-    Some(match (minus, other_minus) {
-        (false, false) => magnitude,
-        (true, true) => magnitude.reverse(),
-        (true, false) => Ordering::Less,
-        (false, true) => Ordering::Greater,
-    })
 }
 
 impl TypedPosition for SqlQueryPosition {

@@ -7,10 +7,11 @@
 
 use std::time::Duration;
 
+use hermod_connectors_sql::query::cursor::SqlCursorValue;
 use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio::time::{Instant, sleep};
 
-use super::{poller::SqlQueryPoller, position::SqlCursorValue};
+use super::poller::SqlQueryPoller;
 
 /// Lag for transactions that have not written yet, when those that have are known.
 const LAG: Duration = Duration::from_secs(1);
@@ -135,8 +136,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::sql_query::{
-        SqlQueryPosition,
+    use crate::sql_query::SqlQueryPosition;
+    use hermod_connectors_sql::query::{
         reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
         rows::SqlRowEncoder,
         select::BoundSelect,

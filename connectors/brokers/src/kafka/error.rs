@@ -1,0 +1,85 @@
+//! Classification of Kafka errors.
+//!
+//! Source: `Errors.java` of Apache Kafka 4.4 for the codes.
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+use krafka::{KrafkaError, error::ErrorCode};
+
+/// Converts a library error, adding the kind that tells the engine how to react and a remedy for
+/// the user.
+pub(crate) fn connector_error(error: &KrafkaError) -> ConnectorError {
+    let connector = ConnectorError::new(kind(error), error.to_string());
+    match error {
+        KrafkaError::Broker { code, .. } => match remedy_for(*code) {
+            Some(remedy) => connector.with_mend(remedy),
+            None => connector,
+        },
+        _ => connector,
+    }
+}
+
+/// Makes a fencing error retryable. Losing a transactional ID says nothing about who owns the
+/// workflow; only the committed offset does, so it is read again (I5).
+pub(crate) fn fenced_as_retryable(error: ConnectorError) -> ConnectorError {
+    match error.kind() {
+        ErrorKind::Fenced => ConnectorError::new(ErrorKind::Unavailable, error.to_string()),
+        _ => error,
+    }
+}
+
+fn kind(error: &KrafkaError) -> ErrorKind {
+    match error {
+        KrafkaError::Auth { .. } => ErrorKind::Auth,
+        KrafkaError::Fenced { .. } => ErrorKind::Fenced,
+        KrafkaError::Broker { code, .. } => kind_of_code(*code),
+        KrafkaError::Compression { .. } | KrafkaError::Serialization { .. } => ErrorKind::Invalid,
+        // Treated as an outage: after an aborted transaction or a delivery timeout, the records are
+        // rewritten from the cursor.
+        _ => ErrorKind::Unavailable,
+    }
+}
+
+fn kind_of_code(code: ErrorCode) -> ErrorKind {
+    use ErrorCode as E;
+    match code {
+        E::ThrottlingQuotaExceeded | E::PolicyViolation => ErrorKind::Throttled,
+        E::TopicAuthorizationFailed
+        | E::GroupAuthorizationFailed
+        | E::ClusterAuthorizationFailed
+        | E::TransactionalIdAuthorizationFailed
+        | E::SaslAuthenticationFailed
+        | E::UnsupportedSaslMechanism => ErrorKind::Auth,
+        E::ProducerFenced | E::InvalidProducerEpoch => ErrorKind::Fenced,
+        code if is_record_rejection(code) => ErrorKind::Rejected,
+        _ => ErrorKind::Unavailable,
+    }
+}
+
+/// Returns whether a code rejects the record itself, so that retrying cannot help.
+pub(crate) fn is_record_rejection(code: ErrorCode) -> bool {
+    use ErrorCode as E;
+    matches!(
+        code,
+        E::MessageTooLarge | E::RecordListTooLarge | E::InvalidTimestamp | E::InvalidRecord
+    )
+}
+
+fn remedy_for(code: ErrorCode) -> Option<&'static str> {
+    use ErrorCode as E;
+    Some(match code {
+        E::TopicAuthorizationFailed => {
+            "grant the user read or write access to the topic: `kafka-acls.sh --add`"
+        }
+        E::GroupAuthorizationFailed => {
+            "grant the user read access to the group: `kafka-acls.sh --add --group`"
+        }
+        E::TransactionalIdAuthorizationFailed => {
+            "grant the user write access to transactional IDs with the prefix `hermod/`, or set \
+             `exactly_once: false`"
+        }
+        E::NotEnoughReplicas | E::NotEnoughReplicasAfterAppend => {
+            "restore the brokers that are down, or lower the topic's `min.insync.replicas`"
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,335 @@
+//! A write session, which runs under a lease until the first failure.
+
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use hermod_connectors_kit::{
+    offset::LockedSqlOffset,
+    outcome::{
+        RejectedSqlRecord, TransactionProgress, batch_outcome, offset_to_commit, seq_group_start,
+    },
+};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ErrorKind, OutputFormat, RecordOutcome, SinkContext,
+    SinkOwnership, SinkWriteResult,
+};
+use krafka::{Kafka, consumer::IsolationLevel};
+use tokio::time::timeout;
+
+use super::{
+    KafkaSinkConfig,
+    offset_store::{KafkaOffsetEntries, KafkaOffsetEntry},
+};
+use crate::kafka::{
+    client::{
+        KafkaIdempotentProducer, KafkaProducer, KafkaTransactionalProducer, ProducerBatching,
+        TopicRecord,
+    },
+    error::fenced_as_retryable,
+    record::OutgoingKafkaRecord,
+    topic::KafkaTopicLimits,
+};
+
+/// Expected time to read the offset topic if no open transaction blocks it.
+const FAST_READ_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Settings that are fixed while the sink is open.
+pub(crate) struct KafkaSinkTarget {
+    pub(crate) kafka: Kafka,
+    pub(crate) topic: Arc<str>,
+    pub(crate) offset_topic: Arc<str>,
+    pub(crate) format: OutputFormat,
+    pub(crate) compression: krafka::Compression,
+    pub(crate) cx: SinkContext,
+}
+
+impl KafkaSinkTarget {
+    pub(crate) fn new(kafka: Kafka, config: &KafkaSinkConfig, cx: SinkContext) -> Self {
+        Self {
+            kafka,
+            topic: (&*config.topic).into(),
+            offset_topic: (&*config.token_topic).into(),
+            format: config.format,
+            compression: config.compression.into(),
+            cx,
+        }
+    }
+
+    /// Returns the transactional ID for a stream. The empty stream name stands for the sink's
+    /// fence.
+    fn transactional_id(&self, stream: &str) -> String {
+        let SinkContext { workflow, sink, .. } = &self.cx;
+        format!("hermod/{workflow}/{sink}/{stream}")
+    }
+
+    async fn read_offsets(&self) -> Result<KafkaOffsetEntries, ConnectorError> {
+        self.read_offsets_with(IsolationLevel::ReadCommitted).await
+    }
+
+    async fn read_offsets_with(
+        &self,
+        isolation: IsolationLevel,
+    ) -> Result<KafkaOffsetEntries, ConnectorError> {
+        KafkaOffsetEntries::read(&self.kafka, &self.offset_topic, &self.cx, isolation).await
+    }
+
+    /// Reads the committed offsets before any producer is open. The open transaction of a crashed
+    /// session blocks the read until the cluster aborts it, which takes a minute or more; taking
+    /// over its transactional ID aborts it immediately.
+    ///
+    /// I5: this writes nothing. If the ID turns out to belong to a newer owner, that owner reclaims
+    /// it.
+    async fn read_initial_offsets(
+        &self,
+        batching: ProducerBatching,
+    ) -> Result<KafkaOffsetEntries, ConnectorError> {
+        if let Ok(entries) = timeout(FAST_READ_TIMEOUT, self.read_offsets()).await {
+            return entries;
+        }
+        let entries = self
+            .read_offsets_with(IsolationLevel::ReadUncommitted)
+            .await?;
+        let fence = (self.cx.tenure == SinkOwnership::Owner).then_some("");
+        let own = fence.into_iter().chain([&*self.cx.stream]);
+        let own = own.filter(|stream| entries.get(stream).is_some());
+        for stream in own.chain(entries.stale(&self.cx.stream, self.cx.epoch)) {
+            let producer = KafkaTransactionalProducer::open(
+                &self.kafka,
+                batching,
+                &self.transactional_id(stream),
+            )
+            .await?;
+            producer.close().await;
+        }
+        self.read_offsets().await
+    }
+}
+
+/// Writes batches until one fails. The next session reads the committed offset to find out what was
+/// written.
+pub(crate) struct KafkaSinkSession {
+    writer: Box<dyn KafkaProducer>,
+    limits: KafkaTopicLimits,
+    /// The stream's committed offset; `None` if duplicates are allowed.
+    committed: Option<LockedSqlOffset>,
+}
+
+impl KafkaSinkSession {
+    /// Opens an at-least-once session.
+    pub(crate) async fn open_at_least_once(
+        target: &KafkaSinkTarget,
+    ) -> Result<Self, ConnectorError> {
+        let limits = KafkaTopicLimits::fetch(&target.kafka, &target.topic).await?;
+        let writer =
+            KafkaIdempotentProducer::open(&target.kafka, batching_for(target, &limits)).await?;
+        Ok(Self {
+            writer: Box::new(writer),
+            limits,
+            committed: None,
+        })
+    }
+
+    /// Opens an exactly-once session and returns the committed offset of each stream.
+    ///
+    /// I5: the fence is raised before taking over the IDs of other streams, and is checked again
+    /// after taking our own. Whatever a stale owner does concurrently, it either sees the fence or
+    /// loses its ID.
+    pub(crate) async fn open_exactly_once(
+        target: &KafkaSinkTarget,
+    ) -> Result<(Self, Vec<CommittedOffset>), ConnectorError> {
+        let (kafka, cx) = (&target.kafka, &target.cx);
+        if cx.stream.is_empty() {
+            let message =
+                "the stream name must not be empty, because that name is reserved for the fence";
+            return Err(ConnectorError::new(ErrorKind::Internal, message));
+        }
+        let limits = KafkaTopicLimits::fetch(kafka, &target.topic).await?;
+        let batching = batching_for(target, &limits);
+        let entries = target.read_initial_offsets(batching).await?;
+        entries.check_epoch(cx)?;
+        let is_raised = entries.get("").is_some_and(|fence| fence.epoch >= cx.epoch);
+        if cx.tenure == SinkOwnership::Owner && !is_raised {
+            let fence =
+                KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(""))
+                    .await?;
+            let raised = async {
+                // An owner that got there first is visible only once our producer is initialized.
+                target.read_offsets().await?.check_epoch(cx)?;
+                let record = KafkaOffsetEntry::new(cx.epoch, None, None).to_record(cx, "")?;
+                let written = fence
+                    .write(vec![topic_record(&target.offset_topic, record)])
+                    .await;
+                written.map_err(fenced_as_retryable)
+            };
+            let raised = raised.await;
+            fence.close().await;
+            raised?;
+        }
+        let writer =
+            KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(&cx.stream))
+                .await?;
+        let entries = match claim_stream(target, batching, &writer).await {
+            Ok(entries) => entries,
+            Err(error) => {
+                writer.close().await;
+                return Err(error);
+            }
+        };
+        let last = entries.get(&cx.stream).and_then(|entry| entry.last);
+        let session = Self {
+            writer: Box::new(writer),
+            limits,
+            committed: Some(LockedSqlOffset { last }),
+        };
+        Ok((session, entries.committed()?))
+    }
+
+    pub(crate) async fn write(
+        &mut self,
+        target: &KafkaSinkTarget,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        match self.committed {
+            Some(committed) => self.write_exactly_once(target, batch, committed).await,
+            None => self.write_at_least_once(target, batch).await,
+        }
+    }
+
+    async fn write_exactly_once(
+        &mut self,
+        target: &KafkaSinkTarget,
+        batch: &Batch,
+        committed: LockedSqlOffset,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let fresh = committed.unwritten(batch);
+        let now = now_ms();
+        let (mut records, mut rejected) = (Vec::with_capacity(fresh.len() + 1), None);
+        for (index, record) in fresh.iter().enumerate() {
+            let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
+            if let Some(reason) = self.limits.rejection_reason(&record, now) {
+                records.truncate(seq_group_start(&fresh, index));
+                rejected = Some(RejectedSqlRecord { index, reason });
+                break;
+            }
+            records.push(topic_record(&target.topic, record));
+        }
+        let reached = TransactionProgress {
+            count: records.len(),
+            rejected,
+        };
+        let Some((last, position)) = offset_to_commit(batch, committed.last, &fresh, &reached)
+        else {
+            return Ok(batch_outcome(batch, committed.last, &reached));
+        };
+        let entry = KafkaOffsetEntry::new(target.cx.epoch, Some(last), position);
+        let offset_record = entry.to_record(&target.cx, &target.cx.stream)?;
+        records.push(topic_record(&target.offset_topic, offset_record));
+        self.writer.write(records).await?;
+        self.committed = Some(LockedSqlOffset { last: Some(last) });
+        Ok(batch_outcome(batch, committed.last, &reached))
+    }
+
+    async fn write_at_least_once(
+        &self,
+        target: &KafkaSinkTarget,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let now = now_ms();
+        let mut reasons = Vec::with_capacity(batch.records.len());
+        let mut records = Vec::with_capacity(batch.records.len());
+        for record in &batch.records {
+            let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
+            let reason = self.limits.rejection_reason(&record, now);
+            if reason.is_none() {
+                records.push(topic_record(&target.topic, record));
+            }
+            reasons.push(reason);
+        }
+        let mut results = self.writer.write(records).await?.into_iter();
+        let outcomes = reasons.into_iter().map(|reason| {
+            let reason = reason.or_else(|| results.next().flatten());
+            reason.map_or(RecordOutcome::Written, |reason| RecordOutcome::Rejected {
+                reason,
+            })
+        });
+        Ok(SinkWriteResult::Each(outcomes.collect()))
+    }
+
+    /// Resets the stream's committed offset to an earlier sequence number.
+    pub(crate) async fn rewind(
+        &mut self,
+        target: &KafkaSinkTarget,
+        last: Option<u64>,
+    ) -> Result<(), ConnectorError> {
+        if self.committed.is_some() {
+            let entry = KafkaOffsetEntry::new(target.cx.epoch, last, None);
+            let record = entry.to_record(&target.cx, &target.cx.stream)?;
+            self.writer
+                .write(vec![topic_record(&target.offset_topic, record)])
+                .await?;
+            self.committed = Some(LockedSqlOffset { last });
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn close(&self) {
+        self.writer.close().await;
+    }
+}
+
+/// Takes over the stream with its producer, and returns the offsets of all streams.
+async fn claim_stream(
+    target: &KafkaSinkTarget,
+    batching: ProducerBatching,
+    writer: &KafkaTransactionalProducer,
+) -> Result<KafkaOffsetEntries, ConnectorError> {
+    let cx = &target.cx;
+    let mut entries = target.read_offsets().await?;
+    let own = entries.get(&cx.stream);
+    if own.is_none_or(|own| own.epoch < cx.epoch) {
+        let entry = KafkaOffsetEntry {
+            epoch: cx.epoch,
+            ..own.cloned().unwrap_or_default()
+        };
+        entries.check_epoch(cx)?;
+        let record = entry.to_record(cx, &cx.stream)?;
+        let raised = vec![topic_record(&target.offset_topic, record)];
+        writer.write(raised).await.map_err(fenced_as_retryable)?;
+        entries = target.read_offsets().await?;
+    }
+    entries.check_epoch(cx)?;
+    if cx.tenure == SinkOwnership::Owner {
+        for stream in entries.stale(&cx.stream, cx.epoch) {
+            let stale = KafkaTransactionalProducer::open(
+                &target.kafka,
+                batching,
+                &target.transactional_id(stream),
+            )
+            .await?;
+            stale.close().await;
+        }
+    }
+    Ok(entries)
+}
+
+fn topic_record(topic: &Arc<str>, record: OutgoingKafkaRecord) -> TopicRecord {
+    TopicRecord {
+        topic: Arc::clone(topic),
+        record,
+    }
+}
+
+fn batching_for(target: &KafkaSinkTarget, limits: &KafkaTopicLimits) -> ProducerBatching {
+    ProducerBatching {
+        compression: target.compression,
+        bytes_max: limits.bytes_max,
+    }
+}
+
+/// Returns the current time in milliseconds since the Unix epoch.
+fn now_ms() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.map_or(0, |since| since.as_millis() as i64)
+}

@@ -1,0 +1,40 @@
+//! Preflight checks of the `kafka` source.
+
+use hermod_sdk::{ConnectorError, PreflightFinding};
+use krafka::admin::ListConsumerGroupOffsetsOptions;
+
+use super::KafkaSourceConfig;
+use crate::kafka::{
+    error::connector_error,
+    preflight::{fault, findings},
+    topic::describe,
+};
+
+/// Checks the topics that a source reads.
+pub(crate) async fn source(
+    config: &KafkaSourceConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let kafka = config.access().connect().await?;
+    let mut found = Vec::new();
+    for name in &config.topics {
+        let topic_findings = match describe(&kafka, name).await {
+            Ok(topic) => findings(&topic),
+            Err(error) => vec![fault(&error)],
+        };
+        found.extend(topic_findings.into_iter().map(|mut finding| {
+            finding.text = format!("`{name}`: {}", finding.text);
+            finding
+        }));
+    }
+    if let Some(group) = &config.group_id {
+        let options = ListConsumerGroupOffsetsOptions::default();
+        let offsets = kafka
+            .admin()
+            .list_consumer_group_offsets(group, options)
+            .await;
+        if let Err(error) = offsets {
+            found.push(fault(&connector_error(&error)));
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,125 @@
+//! Configuration for the `kafka` source.
+
+use hermod_connectors_kit::connection::access::TlsSettings;
+use hermod_sdk::{ConfigProblems, ConnectorConfig, SourceContext};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::kafka::config::{KafkaAccess, KafkaAuth};
+
+/// Where to start in a topic that has not been read before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum KafkaStart {
+    /// At the oldest record.
+    #[default]
+    Oldest,
+    /// After the newest record, so that only new records are read.
+    New,
+}
+
+/// What to do if records were deleted before they were read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+#[schemars(rename = "KafkaLoss")]
+pub enum KafkaLossPolicy {
+    /// Stop the workflow and report the missing records.
+    #[default]
+    Stop,
+    /// Report the missing records and continue from the oldest available one.
+    Continue,
+}
+
+/// Configuration for the `kafka` source.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct KafkaSourceConfig {
+    /// Bootstrap brokers, as `host:port`. The rest of the cluster is discovered from them.
+    pub brokers: Vec<String>,
+    /// The topics to read.
+    #[schemars(length(min = 1))]
+    pub topics: Vec<String>,
+    /// The consumer group ID. By default the source uses a dedicated group named after the workflow
+    /// and the source.
+    #[serde(default)]
+    pub group_id: Option<String>,
+    /// Where to start in a topic that has not been read before: `oldest` starts at the oldest
+    /// available record, and `new` reads only new records. Partitions added later are always read
+    /// from the beginning.
+    #[serde(default)]
+    pub start: KafkaStart,
+    /// What to do if unread records are gone because the topic deleted them or was recreated:
+    /// `stop` the workflow and report what is missing, or `continue` from the oldest available
+    /// record.
+    #[serde(default)]
+    pub on_loss: KafkaLossPolicy,
+    /// SASL authentication with the cluster.
+    #[serde(default)]
+    pub auth: Option<KafkaAuth>,
+    /// Enables TLS. Use `{}` to verify brokers against the system trust store.
+    #[serde(default)]
+    pub tls: Option<TlsSettings>,
+}
+
+impl KafkaSourceConfig {
+    /// Creates a configuration for the given topics with default values for all other options.
+    pub fn new(
+        brokers: impl IntoIterator<Item = impl Into<String>>,
+        topics: impl IntoIterator<Item = impl Into<String>>,
+    ) -> Self {
+        Self {
+            brokers: brokers.into_iter().map(Into::into).collect(),
+            topics: topics.into_iter().map(Into::into).collect(),
+            group_id: None,
+            start: KafkaStart::default(),
+            on_loss: KafkaLossPolicy::default(),
+            auth: None,
+            tls: None,
+        }
+    }
+
+    pub(crate) fn access(&self) -> KafkaAccess<'_> {
+        KafkaAccess {
+            brokers: &self.brokers,
+            tls: self.tls.as_ref(),
+            auth: self.auth.as_ref(),
+        }
+    }
+
+    /// Returns the consumer group ID.
+    pub(crate) fn group(&self, cx: &SourceContext) -> String {
+        self.group_id
+            .clone()
+            .unwrap_or_else(|| default_group_id(cx))
+    }
+}
+
+/// Returns the ID of a source's dedicated consumer group.
+pub(crate) fn default_group_id(cx: &SourceContext) -> String {
+    format!("hermod/{}/{}", cx.workflow, cx.source)
+}
+
+impl ConnectorConfig for KafkaSourceConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        self.access().check(problems);
+        for (index, topic) in self.topics.iter().enumerate() {
+            if topic.is_empty() {
+                problems.add(format!("/topics/{index}"), "must not be empty");
+            }
+        }
+        if self.group_id.as_deref() == Some("") {
+            problems.add(
+                "/group_id",
+                "must not be empty; omit it to use a dedicated group",
+            );
+        }
+    }
+
+    fn example() -> Value {
+        json!({"brokers": ["kafka.example.com:9092"], "topics": ["orders"]})
+    }
+}

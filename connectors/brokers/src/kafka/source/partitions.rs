@@ -1,0 +1,307 @@
+//! Partition state shared by the source and its polling task.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+use hermod_sdk::{ConnectorError, ErrorKind, Position};
+use krafka::admin::TopicDescription;
+use tokio::{sync::Notify, time::timeout};
+
+use super::{
+    config::KafkaLossPolicy,
+    position::{KafkaOffset, KafkaPartitionKey, decode, part_name},
+};
+
+/// How long a revocation waits for the records already read to be acknowledged. The rest are
+/// redelivered to the next owner.
+const REVOKE_DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A partition that is assigned to this consumer.
+pub(crate) struct AssignedPartition {
+    /// The offset after the last emitted record.
+    pub(crate) next: i64,
+    /// The offset after the last acknowledged record.
+    acknowledged: i64,
+    committed: i64,
+    /// The partition is being revoked, so no more records are emitted.
+    is_revoking: bool,
+    /// The topic ID.
+    topic_id: String,
+}
+
+impl AssignedPartition {
+    pub(crate) fn position(
+        &self,
+        generation: u64,
+        key: &KafkaPartitionKey,
+    ) -> Result<Position, ConnectorError> {
+        let at = KafkaOffset::new(self.next, &*self.topic_id);
+        Position::of_part(generation, part_name(key), &at).map_err(|error| {
+            let message = "cannot encode the source position";
+            ConnectorError::new(ErrorKind::Internal, message).with_source(error)
+        })
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct PartitionTrackerState {
+    owned: BTreeMap<KafkaPartitionKey, AssignedPartition>,
+    /// The offsets stored in the log when the source was opened.
+    stored: BTreeMap<KafkaPartitionKey, KafkaOffset>,
+    /// The offsets reached in partitions that are no longer assigned.
+    revoked: BTreeMap<KafkaPartitionKey, i64>,
+    /// Partitions whose position changed without a message.
+    changed: BTreeSet<KafkaPartitionKey>,
+    /// Topic IDs by name.
+    topics: BTreeMap<String, String>,
+    /// Topics that were recreated since they were last read.
+    recreated: BTreeSet<String>,
+    /// Description of the most recent data loss.
+    last_loss: Option<String>,
+    is_closing: bool,
+}
+
+impl PartitionTrackerState {
+    /// Returns a partition if its records may be emitted.
+    pub(crate) fn readable(&mut self, key: &KafkaPartitionKey) -> Option<&mut AssignedPartition> {
+        self.owned
+            .get_mut(key)
+            .filter(|partition| !partition.is_revoking)
+    }
+}
+
+pub(crate) struct KafkaPartitionTracker {
+    on_loss: KafkaLossPolicy,
+    state: Mutex<PartitionTrackerState>,
+    changed: Notify,
+    acknowledged: Notify,
+}
+
+impl KafkaPartitionTracker {
+    pub(crate) fn new(
+        stored: BTreeMap<KafkaPartitionKey, KafkaOffset>,
+        on_loss: KafkaLossPolicy,
+    ) -> Self {
+        Self {
+            on_loss,
+            state: Mutex::new(PartitionTrackerState {
+                stored,
+                ..PartitionTrackerState::default()
+            }),
+            changed: Notify::new(),
+            acknowledged: Notify::new(),
+        }
+    }
+
+    pub(crate) fn lock(&self) -> MutexGuard<'_, PartitionTrackerState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Registers a topic, after checking that it was not recreated since it was last read.
+    pub(crate) fn register_topic(
+        &self,
+        name: &str,
+        topic: &TopicDescription,
+    ) -> Result<(), ConnectorError> {
+        let id = format!("{:032x}", u128::from_be_bytes(topic.topic_id));
+        let mismatch = {
+            let state = self.lock();
+            let mut stored = state.stored.iter();
+            let mismatch = stored.find(|(key, at)| *key.0 == *name && at.topic != id);
+            mismatch.map(|(key, at)| (part_name(key), at.next))
+        };
+        if let Some((partition, next)) = &mismatch {
+            self.report_loss(format!(
+                "the topic `{name}` was deleted and recreated after `{partition}` was read up to offset {next}"
+            ))?;
+        }
+        let mut state = self.lock();
+        if mismatch.is_some() {
+            state.stored.retain(|key, _| *key.0 != *name);
+            state.recreated.insert(name.to_owned());
+        }
+        state.topics.insert(name.to_owned(), id);
+        Ok(())
+    }
+
+    /// Reports data loss, either as an error that stops the workflow or as a warning.
+    pub(crate) fn report_loss(&self, lost: String) -> Result<(), ConnectorError> {
+        if self.on_loss == KafkaLossPolicy::Stop {
+            let remedy = "set `on_loss` to `continue` to resume from the oldest available record";
+            return Err(ConnectorError::gap(lost).with_mend(remedy));
+        }
+        tracing::warn!("{lost}");
+        self.lock().last_loss = Some(lost);
+        Ok(())
+    }
+
+    /// Returns the description of the most recent data loss.
+    pub(crate) fn last_loss(&self) -> Option<String> {
+        self.lock().last_loss.clone()
+    }
+
+    /// Returns whether a topic was recreated since it was last read, which invalidates all its
+    /// offsets.
+    pub(crate) fn is_recreated(&self, topic: &str) -> bool {
+        self.lock().recreated.contains(topic)
+    }
+
+    /// Returns the offset stored in our log, and the offset that this process has read up to.
+    pub(crate) fn local_offsets(&self, key: &KafkaPartitionKey) -> (Option<i64>, Option<i64>) {
+        let state = self.lock();
+        let stored = state.stored.get(key).map(|at| at.next);
+        (stored, state.revoked.get(key).copied())
+    }
+
+    /// Returns whether any part of a topic has been read before.
+    pub(crate) fn has_read_topic(&self, topic: &str) -> bool {
+        let state = self.lock();
+        let mut keys = state.stored.keys().chain(state.revoked.keys());
+        keys.any(|key| &*key.0 == topic) || state.recreated.contains(topic)
+    }
+
+    /// Registers newly assigned partitions with their start offsets.
+    pub(crate) fn assign(&self, partitions: Vec<(KafkaPartitionKey, i64)>) {
+        let mut state = self.lock();
+        for (key, next) in partitions {
+            let topic = state.topics.get(&*key.0).cloned().unwrap_or_default();
+            let partition = AssignedPartition {
+                next,
+                acknowledged: next,
+                // Force a commit, so that the group knows the start offset even if no record ever
+                // arrives.
+                committed: -1,
+                is_revoking: false,
+                topic_id: topic,
+            };
+            state.changed.insert(key.clone());
+            state.owned.insert(key, partition);
+        }
+        drop(state);
+        self.changed.notify_one();
+    }
+
+    /// Waits until a position changes without a message.
+    pub(crate) async fn position_changed(&self) {
+        self.changed.notified().await;
+    }
+
+    /// Takes the positions that changed without a message.
+    pub(crate) fn take_position_changes(
+        &self,
+        generation: u64,
+    ) -> Result<Option<Position>, ConnectorError> {
+        let mut state = self.lock();
+        let changed = std::mem::take(&mut state.changed);
+        let mut merged: Option<Position> = None;
+        for key in changed {
+            let position = match state.owned.get(&key) {
+                Some(partition) => partition.position(generation, &key)?,
+                None => Position::end_of_part(generation, part_name(&key)),
+            };
+            match &mut merged {
+                Some(merged) => merged.merge(&position),
+                None => merged = Some(position),
+            }
+        }
+        Ok(merged)
+    }
+
+    pub(crate) fn acknowledge(&self, position: &Position) -> Result<(), ConnectorError> {
+        let partitions = decode(position)?;
+        let mut state = self.lock();
+        for (key, at) in partitions {
+            if let Some(partition) = state.owned.get_mut(&key) {
+                partition.acknowledged = partition.acknowledged.max(at.next);
+            }
+        }
+        drop(state);
+        self.acknowledged.notify_waiters();
+        Ok(())
+    }
+
+    /// Stops emitting records from these partitions and waits until those already emitted are
+    /// acknowledged.
+    pub(crate) async fn drain(&self, keys: &[KafkaPartitionKey]) {
+        let is_drained = || {
+            let state = self.lock();
+            let mut partitions = keys.iter().filter_map(|key| state.owned.get(key));
+            state.is_closing || partitions.all(|partition| partition.acknowledged >= partition.next)
+        };
+        {
+            let mut state = self.lock();
+            for key in keys {
+                if let Some(partition) = state.owned.get_mut(key) {
+                    partition.is_revoking = true;
+                }
+            }
+        }
+        let drained = async {
+            loop {
+                let notified = self.acknowledged.notified();
+                tokio::pin!(notified);
+                notified.as_mut().enable();
+                if is_drained() {
+                    return;
+                }
+                notified.await;
+            }
+        };
+        if timeout(REVOKE_DRAIN_TIMEOUT, drained).await.is_err() {
+            tracing::warn!(
+                "records from revoked partitions were not acknowledged in time and will be redelivered"
+            );
+        }
+    }
+
+    /// Removes partitions that were reassigned to another member.
+    pub(crate) fn unassign(&self, keys: &[KafkaPartitionKey]) {
+        let mut state = self.lock();
+        if state.is_closing {
+            return;
+        }
+        for key in keys {
+            if let Some(partition) = state.owned.remove(key) {
+                state.revoked.insert(key.clone(), partition.next);
+                state.changed.insert(key.clone());
+            }
+        }
+        drop(state);
+        self.changed.notify_one();
+    }
+
+    /// Returns the acknowledged offsets that are not yet committed, and marks them as committed.
+    pub(crate) fn take_uncommitted(&self) -> Vec<(KafkaPartitionKey, i64)> {
+        let mut state = self.lock();
+        let partitions = state.owned.iter_mut();
+        partitions
+            .filter(|(_, partition)| partition.acknowledged > partition.committed)
+            .map(|(key, partition)| {
+                partition.committed = partition.acknowledged;
+                (key.clone(), partition.acknowledged)
+            })
+            .collect()
+    }
+
+    /// Marks all offsets as uncommitted after a failed commit.
+    pub(crate) fn mark_commit_failed(&self) {
+        for partition in self.lock().owned.values_mut() {
+            partition.committed = -1;
+        }
+    }
+
+    /// Returns the next offset of an assigned partition.
+    pub(crate) fn next_offset(&self, key: &KafkaPartitionKey) -> Option<i64> {
+        self.lock().owned.get(key).map(|partition| partition.next)
+    }
+
+    /// Marks the source as closing. The partitions stay in its position, so that it resumes where
+    /// it stopped.
+    pub(crate) fn close(&self) {
+        self.lock().is_closing = true;
+        self.acknowledged.notify_waiters();
+    }
+}

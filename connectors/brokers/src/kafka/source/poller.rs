@@ -1,0 +1,230 @@
+//! The polling task.
+//!
+//! The group evicts a member that stops polling, so under backpressure the task keeps polling with
+//! its partitions paused.
+
+use std::{
+    collections::VecDeque,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use hermod_sdk::{ConnectorError, ErrorKind, SourceGauge, SourceReport};
+use krafka::{
+    CloseOptions, ConsumerRecord, GroupMembershipOperation, KrafkaError, consumer::Consumer,
+};
+use tokio::sync::{
+    mpsc::{Sender, error::TrySendError},
+    watch,
+};
+
+use super::{group::KafkaGroupMember, position::KafkaPartitionKey, range};
+use crate::kafka::error::connector_error;
+
+/// Poll timeout.
+const POLL_TIMEOUT: Duration = Duration::from_millis(500);
+/// Poll timeout under backpressure.
+const PAUSED_POLL_TIMEOUT: Duration = Duration::from_millis(20);
+/// Interval between offset commits and status reports.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(1);
+/// How long to tolerate errors that the library considers retriable.
+const RETRIABLE_ERROR_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for leaving the group.
+const LEAVE_GROUP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Consecutive records of one partition.
+pub(crate) struct PartitionRecords {
+    pub(crate) partition: KafkaPartitionKey,
+    pub(crate) records: VecDeque<ConsumerRecord>,
+}
+
+/// One item from the task. The first error is the last item.
+pub(crate) type KafkaFetchResult = Result<Vec<PartitionRecords>, ConnectorError>;
+
+pub(crate) struct KafkaPollTask {
+    consumer: Arc<Consumer>,
+    member: KafkaGroupMember,
+    sender: Sender<KafkaFetchResult>,
+    /// Fetched records that do not fit in the channel yet.
+    waiting: VecDeque<Vec<PartitionRecords>>,
+    is_paused: bool,
+}
+
+impl KafkaPollTask {
+    pub(crate) fn new(
+        consumer: Arc<Consumer>,
+        member: KafkaGroupMember,
+        sender: Sender<KafkaFetchResult>,
+    ) -> Self {
+        Self {
+            consumer,
+            member,
+            sender,
+            waiting: VecDeque::new(),
+            is_paused: false,
+        }
+    }
+
+    /// Runs until an error occurs or the receiver is dropped, then commits and leaves the group.
+    pub(crate) async fn run(
+        mut self,
+        shutdown: watch::Receiver<bool>,
+        report: watch::Sender<SourceReport>,
+    ) {
+        let result = self.poll_loop(&shutdown, &report).await;
+        self.member.partitions().close();
+        self.member.commit().await;
+        let options = CloseOptions::new()
+            .timeout(LEAVE_GROUP_TIMEOUT)
+            .group_membership_operation(GroupMembershipOperation::LeaveGroup);
+        if let Err(error) = self.consumer.close_with(options).await {
+            tracing::debug!(%error, "failed to leave the consumer group");
+        }
+        if let Err(error) = result {
+            // The receiver may already be gone.
+            self.sender.send(Err(error)).await.ok();
+        }
+    }
+
+    async fn poll_loop(
+        &mut self,
+        shutdown: &watch::Receiver<bool>,
+        report: &watch::Sender<SourceReport>,
+    ) -> Result<(), ConnectorError> {
+        let (mut last_commit, mut failing_since) = (Instant::now(), None);
+        while !*shutdown.borrow() && self.forward() {
+            if last_commit.elapsed() > COMMIT_INTERVAL {
+                last_commit = Instant::now();
+                self.member.commit().await;
+                report.send_replace(self.report().await);
+            }
+            self.pause(!self.waiting.is_empty()).await;
+            let wait = if self.is_paused {
+                PAUSED_POLL_TIMEOUT
+            } else {
+                POLL_TIMEOUT
+            };
+            let polled = self.consumer.poll(wait).await;
+            if let Some(error) = self.member.take_failure() {
+                return Err(error);
+            }
+            match polled {
+                Ok(records) => {
+                    failing_since = None;
+                    if !records.is_empty() {
+                        self.waiting.push_back(group_by_partition(records));
+                        // Partitions assigned in the meantime are not paused yet.
+                        self.is_paused = false;
+                    }
+                }
+                Err(KrafkaError::Wakeup) => {}
+                Err(KrafkaError::NoOffset { partitions }) => {
+                    return Err(self.missing_offset_error(partitions).await);
+                }
+                Err(error) => {
+                    let since = failing_since.get_or_insert_with(Instant::now);
+                    if !error.is_retriable() || since.elapsed() > RETRIABLE_ERROR_TIMEOUT {
+                        return Err(connector_error(&error));
+                    }
+                    tokio::time::sleep(PAUSED_POLL_TIMEOUT).await;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Forwards as many records as the channel accepts. Returns `false` if the receiver was
+    /// dropped.
+    fn forward(&mut self) -> bool {
+        while let Some(runs) = self.waiting.pop_front() {
+            match self.sender.try_send(Ok(runs)) {
+                Ok(()) => {}
+                Err(TrySendError::Full(Ok(runs))) => {
+                    self.waiting.push_front(runs);
+                    return true;
+                }
+                Err(_) => return false,
+            }
+        }
+        !self.sender.is_closed()
+    }
+
+    async fn pause(&mut self, is_full: bool) {
+        if is_full == self.is_paused {
+            return;
+        }
+        for (topic, partitions) in self.consumer.assignment().await {
+            if is_full {
+                self.consumer.pause(&topic, &partitions).await;
+            } else {
+                self.consumer.resume(&topic, &partitions).await;
+            }
+        }
+        self.is_paused = is_full;
+    }
+
+    /// Returns the error for partitions whose next records no longer exist on the cluster.
+    async fn missing_offset_error(&self, partitions: Vec<(String, i32)>) -> ConnectorError {
+        let keys = partitions.into_iter().map(|(topic, at)| (topic.into(), at));
+        let parts = keys.filter_map(|key| {
+            let next = self.member.partitions().next_offset(&key)?;
+            Some((key, next))
+        });
+        let parts: Vec<(KafkaPartitionKey, i64)> = parts.collect();
+        let lost = match range::find_gaps(self.member.kafka(), &parts).await {
+            Ok(lost) => lost,
+            Err(error) => return error,
+        };
+        for lost in lost {
+            if let Err(error) = self.member.partitions().report_loss(lost.description) {
+                return error;
+            }
+        }
+        // Reopening the source determines a new offset.
+        let message = "a partition has no valid offset to resume from";
+        ConnectorError::new(ErrorKind::Unavailable, message)
+    }
+
+    async fn report(&self) -> SourceReport {
+        let mut report = SourceReport::default();
+        let parts = self.consumer.lag().await;
+        let lag: u64 = parts.values().filter_map(|part| part.lag).sum();
+        report.phase = if parts.is_empty() {
+            "waiting for partition assignment".into()
+        } else {
+            "reading".into()
+        };
+        report.gauges = vec![
+            SourceGauge::new("lag_records", lag as f64),
+            SourceGauge::new("partitions", parts.len() as f64),
+        ];
+        let blocked = parts
+            .iter()
+            .find(|(_, part)| part.lag == Some(0) && part.last_stable_offset < part.high_watermark);
+        let warning = blocked.map(|(key, _)| {
+            format!(
+                "`{}/{}` is blocked by another producer's open transaction",
+                key.topic, key.partition
+            )
+        });
+        report.warning = warning.or_else(|| self.member.partitions().last_loss());
+        report
+    }
+}
+
+/// Groups consecutive records by partition, preserving their order.
+fn group_by_partition(records: Vec<ConsumerRecord>) -> Vec<PartitionRecords> {
+    let mut runs: Vec<PartitionRecords> = Vec::new();
+    for record in records {
+        match runs.last_mut() {
+            Some(run) if run.partition.1 == record.partition && run.partition.0 == record.topic => {
+                run.records.push_back(record);
+            }
+            _ => runs.push(PartitionRecords {
+                partition: (record.topic.clone(), record.partition),
+                records: VecDeque::from([record]),
+            }),
+        }
+    }
+    runs
+}

@@ -1,0 +1,145 @@
+//! Topic constraints, used to detect an invalid record before it aborts a transaction.
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+use krafka::{
+    Kafka, KrafkaError,
+    admin::{
+        ConfigEntry, ConfigResource, CreateTopicsOptions, DescribeConfigsOptions,
+        DescribeTopicsOptions, NewTopic, TopicDescription,
+    },
+    error::ErrorCode,
+};
+
+use super::{error::connector_error, record::OutgoingKafkaRecord};
+
+/// The topic settings that can cause a record to be rejected.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct KafkaTopicLimits {
+    /// Maximum size of a record batch.
+    pub(crate) bytes_max: usize,
+    /// Whether the topic keeps only the last record for each key.
+    pub(crate) is_compacted: bool,
+    /// How far a record's timestamp may be behind and ahead of the broker's clock, in milliseconds.
+    /// `None` if the broker assigns timestamps.
+    pub(crate) timestamp_tolerance: Option<(i64, i64)>,
+}
+
+impl Default for KafkaTopicLimits {
+    /// Kafka's default settings.
+    fn default() -> Self {
+        Self {
+            bytes_max: 1_048_588,
+            is_compacted: false,
+            timestamp_tolerance: Some((i64::MAX, 3_600_000)),
+        }
+    }
+}
+
+impl KafkaTopicLimits {
+    /// Fetches the settings from the cluster. Falls back to Kafka's defaults if Hermod is not
+    /// authorized to read them.
+    pub(crate) async fn fetch(kafka: &Kafka, topic: &str) -> Result<Self, ConnectorError> {
+        let admin = kafka.admin();
+        let resource = ConfigResource::topic(topic);
+        let options = DescribeConfigsOptions::default();
+        let described = admin.describe_configs([resource], options).await;
+        let entries = described
+            .map(|mut all| all.drain().next().map(|(_, entries)| entries))
+            .map_err(|error| connector_error(&error))?;
+        match entries {
+            Some(Ok(entries)) => Ok(Self::from_config(&entries)),
+            None
+            | Some(Err(KrafkaError::Broker {
+                code: ErrorCode::TopicAuthorizationFailed,
+                ..
+            })) => Ok(Self::default()),
+            Some(Err(error)) => Err(connector_error(&error)),
+        }
+    }
+
+    fn from_config(entries: &[ConfigEntry]) -> Self {
+        let value = |name: &str| {
+            let entry = entries.iter().find(|entry| entry.name == name)?;
+            entry.value.as_deref()
+        };
+        let number = |name: &str| value(name).and_then(|text| text.parse::<i64>().ok());
+        let defaults = Self::default();
+        let uses_append_time = value("message.timestamp.type") == Some("LogAppendTime");
+        Self {
+            bytes_max: number("max.message.bytes")
+                .map_or(defaults.bytes_max, |bytes| bytes as usize),
+            is_compacted: value("cleanup.policy").is_some_and(|text| text.contains("compact")),
+            timestamp_tolerance: (!uses_append_time).then(|| {
+                (
+                    number("message.timestamp.before.max.ms").unwrap_or(i64::MAX),
+                    number("message.timestamp.after.max.ms").unwrap_or(3_600_000),
+                )
+            }),
+        }
+    }
+
+    /// Returns why the topic would reject a record, if it would. `now` is in milliseconds since the
+    /// Unix epoch.
+    pub(crate) fn rejection_reason(
+        &self,
+        record: &OutgoingKafkaRecord,
+        now: i64,
+    ) -> Option<String> {
+        let size = record.size();
+        // Check the uncompressed size, as the Java client does.
+        if size > self.bytes_max {
+            let limit = self.bytes_max;
+            return Some(format!(
+                "the record is {size} bytes, but the topic's `max.message.bytes` is {limit}"
+            ));
+        }
+        if self.is_compacted && record.key.is_none() {
+            return Some("the topic is compacted, but the message has no key".to_owned());
+        }
+        let (time, (before, after)) = (record.timestamp?, self.timestamp_tolerance?);
+        let is_out_of_range = now.saturating_sub(time) > before || time.saturating_sub(now) > after;
+        is_out_of_range.then(|| {
+            format!("the timestamp {time} is further from the broker's clock than the topic allows")
+        })
+    }
+}
+
+/// Describes a topic. If it does not exist, the error explains how to create it.
+pub(crate) async fn describe(
+    kafka: &Kafka,
+    name: &str,
+) -> Result<TopicDescription, ConnectorError> {
+    let options = DescribeTopicsOptions::default();
+    let topics = kafka.admin().describe_topics([name], options).await;
+    let mut topics = topics.map_err(|error| connector_error(&error))?;
+    match topics.remove(name) {
+        Some(Ok(topic)) => Ok(topic),
+        None
+        | Some(Err(KrafkaError::Broker {
+            code: ErrorCode::UnknownTopicOrPartition,
+            ..
+        })) => Err(missing_topic_error(name)),
+        Some(Err(error)) => Err(connector_error(&error)),
+    }
+}
+
+/// Creates a topic unless it already exists.
+pub(crate) async fn create_topic(kafka: &Kafka, topic: NewTopic) -> Result<(), ConnectorError> {
+    let admin = kafka.admin();
+    let created = admin.create_topics([topic], CreateTopicsOptions::default());
+    let created = created.await.map_err(|error| connector_error(&error))?;
+    match created.into_values().next() {
+        Some(Err(KrafkaError::Broker {
+            code: ErrorCode::TopicAlreadyExists,
+            ..
+        })) => Ok(()),
+        Some(Err(error)) => Err(connector_error(&error)),
+        _ => Ok(()),
+    }
+}
+
+fn missing_topic_error(name: &str) -> ConnectorError {
+    let message = format!("the topic `{name}` does not exist");
+    let remedy = format!("kafka-topics.sh --create --topic {name}");
+    ConnectorError::new(ErrorKind::Unavailable, message).with_mend(remedy)
+}

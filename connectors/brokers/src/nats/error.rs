@@ -1,0 +1,158 @@
+//! Maps NATS errors to connector errors with suggested fixes.
+
+use async_nats::{
+    ConnectError, ConnectErrorKind,
+    jetstream::{
+        self, ErrorCode,
+        context::{GetStreamError, GetStreamErrorKind, RequestError, RequestErrorKind},
+        stream::{ConsumerError, ConsumerErrorKind},
+    },
+};
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+/// Converts a connection error.
+pub(crate) fn connect_error(servers: &str, error: &ConnectError) -> ConnectorError {
+    if let Some(reason) = certificate_error(error) {
+        let message = format!("the certificate of `{servers}` is not trusted: {reason}");
+        let error = ConnectorError::new(ErrorKind::Unavailable, message);
+        return error.with_mend("set `tls.ca_file` to the CA certificate that signed it");
+    }
+    let (kind, message) = match error.kind() {
+        ConnectErrorKind::AuthorizationViolation | ConnectErrorKind::Authentication => (
+            ErrorKind::Auth,
+            format!(
+                "authentication with `{servers}` failed: the user, password, token or key is wrong or missing"
+            ),
+        ),
+        ConnectErrorKind::Tls => (
+            ErrorKind::Unavailable,
+            format!(
+                "TLS connection to `{servers}` failed: {}",
+                root_cause(error)
+            ),
+        ),
+        ConnectErrorKind::TimedOut => (
+            ErrorKind::Unavailable,
+            format!("connection to `{servers}` timed out"),
+        ),
+        ConnectErrorKind::ServerParse
+        | ConnectErrorKind::Dns
+        | ConnectErrorKind::Io
+        | ConnectErrorKind::MaxReconnects
+        | ConnectErrorKind::Configuration => (
+            ErrorKind::Unavailable,
+            format!("cannot connect to `{servers}`: {}", root_cause(error)),
+        ),
+    };
+    ConnectorError::new(kind, message)
+}
+
+/// Returns why the server's certificate was rejected, if that caused the error.
+fn certificate_error(error: &ConnectError) -> Option<String> {
+    let mut cause = std::error::Error::source(error);
+    while let Some(error) = cause {
+        // `io::Error` does not expose the error it wraps through `source`.
+        let inner = error.downcast_ref::<std::io::Error>();
+        let inner = inner.and_then(std::io::Error::get_ref);
+        let inner = inner.and_then(|inner| inner.downcast_ref::<rustls::Error>());
+        if let Some(rustls::Error::InvalidCertificate(reason)) = inner {
+            return Some(reason.to_string());
+        }
+        cause = error.source();
+    }
+    None
+}
+
+/// Returns the message of the root cause.
+fn root_cause(error: &dyn std::error::Error) -> String {
+    let mut innermost = error;
+    while let Some(cause) = innermost.source() {
+        innermost = cause;
+    }
+    innermost.to_string()
+}
+
+/// Converts an error reported by the server, keeping its message.
+pub(crate) fn server_error(text: &str) -> ConnectorError {
+    let error = ConnectorError::new(
+        ErrorKind::Auth,
+        format!("the server rejected the operation: {text}"),
+    );
+    if text.contains("$JS.") {
+        return error.with_mend("allow the user to publish to `$JS.API.>` and `$JS.ACK.>`");
+    }
+    if text.contains("_INBOX") {
+        return error.with_mend("allow the user to subscribe to `_INBOX.>`, or set `inbox_prefix`");
+    }
+    error
+}
+
+/// Converts an error from a stream lookup.
+pub(crate) fn stream_error(name: &str, error: &GetStreamError) -> ConnectorError {
+    match error.kind() {
+        GetStreamErrorKind::JetStream(error) => api_error(&format!("stream `{name}`"), &error),
+        GetStreamErrorKind::Request => request_error(error),
+        GetStreamErrorKind::EmptyName | GetStreamErrorKind::InvalidStreamName => {
+            ConnectorError::new(
+                ErrorKind::Auth,
+                format!("`{name}` is not a valid stream name"),
+            )
+        }
+    }
+}
+
+/// Converts an error from a consumer operation.
+pub(crate) fn consumer_error(name: &str, error: &ConsumerError) -> ConnectorError {
+    match error.kind() {
+        ConsumerErrorKind::JetStream(error) => api_error(&format!("consumer `{name}`"), &error),
+        ConsumerErrorKind::TimedOut | ConsumerErrorKind::Request | ConsumerErrorKind::Other => {
+            request_error(error)
+        }
+        ConsumerErrorKind::InvalidName | ConsumerErrorKind::InvalidConsumerType => {
+            let message = format!("`{name}` is not a valid name for a pull consumer");
+            ConnectorError::new(ErrorKind::Auth, message)
+        }
+    }
+}
+
+/// Converts a JetStream API error. Source: `server/errors.json` in nats-server.
+pub(crate) fn api_error(resource: &str, error: &jetstream::Error) -> ConnectorError {
+    match error.error_code() {
+        ErrorCode::JETSTREAM_NOT_ENABLED | ErrorCode::JETSTREAM_NOT_ENABLED_FOR_ACCOUNT => {
+            jetstream_disabled()
+        }
+        ErrorCode::STREAM_NOT_FOUND => {
+            let message = format!("{resource} does not exist");
+            let error = ConnectorError::new(ErrorKind::Unavailable, message);
+            error.with_mend("nats stream add")
+        }
+        _ => ConnectorError::new(ErrorKind::Unavailable, format!("{resource}: {error}")),
+    }
+}
+
+fn jetstream_disabled() -> ConnectorError {
+    let message = "JetStream is not enabled on the server or for this account";
+    ConnectorError::new(ErrorKind::Unavailable, message)
+        .with_mend("add `jetstream {}` to the server's configuration")
+}
+
+/// Converts an unanswered request. JetStream does not respond if it is overloaded or the user lacks
+/// permission.
+pub(crate) fn request_error(error: &(dyn std::error::Error + 'static)) -> ConnectorError {
+    let mut cause = Some(error);
+    while let Some(error) = cause {
+        if let Some(error) = error.downcast_ref::<async_nats::RequestError>()
+            && error.kind() == async_nats::RequestErrorKind::NoResponders
+        {
+            return jetstream_disabled();
+        }
+        if let Some(error) = error.downcast_ref::<RequestError>()
+            && error.kind() == RequestErrorKind::NoResponders
+        {
+            return jetstream_disabled();
+        }
+        cause = error.source();
+    }
+    let message = format!("JetStream did not respond: {}", root_cause(error));
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}

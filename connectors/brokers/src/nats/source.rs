@@ -1,0 +1,141 @@
+//! The `nats` source, which reads a stream from Hermod's stored position.
+
+pub(crate) mod check;
+mod config;
+mod consumer;
+pub(crate) mod core_nats;
+mod message;
+pub(crate) mod position;
+mod reader;
+mod recovery;
+
+use async_nats::jetstream::{
+    Context,
+    stream::{Info, Stream},
+};
+use async_trait::async_trait;
+use hermod_sdk::{
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
+    Source, SourceConnector, SourceContext, SourceReport, Text,
+};
+
+use super::{client::NatsConnection, error, preflight};
+use position::NatsStreamPosition;
+use reader::JetStreamReader;
+
+pub use config::{NatsConfig, NatsLossPolicy, NatsStart};
+
+pub(crate) use message::message;
+
+/// Reads a JetStream stream.
+pub struct NatsJetStreamSource(JetStreamReader);
+
+/// Connects and looks up the configured stream.
+pub(crate) async fn open_stream(
+    config: &NatsConfig,
+) -> Result<(NatsConnection, Context, Stream<Info>), ConnectorError> {
+    let connection = NatsConnection::open(&config.access).await?;
+    let context = connection.jetstream(&config.access, config.domain.as_deref());
+    let stream = connection.run(get_stream(config, &context)).await?;
+    Ok((connection, context, stream))
+}
+
+async fn get_stream(
+    config: &NatsConfig,
+    context: &Context,
+) -> Result<Stream<Info>, ConnectorError> {
+    let found = context.get_stream(&config.stream).await;
+    found.map_err(|error| error::stream_error(&config.stream, &error))
+}
+
+#[async_trait]
+impl Source for NatsJetStreamSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        self.0.read(limit).await.map(ReadOutcome::Batch)
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        self.0.marks_each = each;
+    }
+
+    async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
+        let decoded: NatsStreamPosition = position.decode()?;
+        self.0.acknowledge(decoded.sequence).await
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.0.close().await
+    }
+
+    fn report(&self) -> SourceReport {
+        self.0.report()
+    }
+}
+
+#[async_trait]
+impl SourceConnector for NatsJetStreamSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "nats",
+        title: "NATS JetStream",
+        summary: "Reads a NATS JetStream stream and resumes where it stopped, without gaps.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: true,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("nats-server 2.15 and 2.9");
+    type Config = NatsConfig;
+    type At = NatsStreamPosition;
+
+    async fn open(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        let start = position.map(|position| position.decode::<NatsStreamPosition>());
+        let start = start.transpose()?;
+        let (connection, _, stream) = open_stream(&config).await?;
+        let name = config.consumer_name(&cx);
+        let reader =
+            JetStreamReader::open(connection, stream, &config, name, start, cx.generation).await?;
+        Ok(Self(reader))
+    }
+
+    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        open_stream(config).await.map(drop)
+    }
+
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let (_connection, _, stream) = open_stream(config).await?;
+        Ok(check::check_source(config, stream.cached_info()))
+    }
+
+    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        preflight::discover_streams(&config.access, config.domain.as_deref()).await
+    }
+
+    async fn sample(
+        config: &Self::Config,
+        dataset: &Dataset,
+        messages: usize,
+    ) -> Result<Vec<Message>, ConnectorError> {
+        let mut config = config.clone();
+        config.stream = dataset.name.to_string();
+        let (connection, _, stream) = open_stream(&config).await?;
+        connection.run(message::sample(&stream, messages)).await
+    }
+
+    fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
+        Some(format!("consumer `{}`", config.consumer_name(cx)).into())
+    }
+
+    async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
+        let connection = NatsConnection::open(&config.access).await?;
+        let context = connection.jetstream(&config.access, config.domain.as_deref());
+        let removing = consumer::remove_all(&context, &config.stream, config.consumer_name(cx));
+        connection.run(removing).await
+    }
+}

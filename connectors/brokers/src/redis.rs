@@ -1,0 +1,17 @@
+//! Redis Streams source and sink.
+
+mod client;
+mod config;
+mod entry;
+mod error;
+mod preflight;
+mod protocol;
+mod sink;
+mod source;
+pub(crate) mod stream_info;
+
+pub use config::RedisServer;
+pub use sink::{RedisFields, RedisSinkConfig, RedisStreamSink};
+pub use source::{
+    RedisLossPolicy, RedisSourceConfig, RedisStartFrom, RedisStreamPosition, RedisStreamSource,
+};

@@ -1,0 +1,101 @@
+//! Maps Redis error replies to error kinds and hints.
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+use super::protocol::RespValue;
+
+/// An error reply, split into its code (the first word) and the remaining text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RedisErrorReply {
+    pub(crate) code: String,
+    pub(crate) detail: String,
+}
+
+impl RedisErrorReply {
+    /// Parses the text of an error reply.
+    pub(crate) fn parse(text: &str) -> Self {
+        let (code, detail) = text.split_once(' ').unwrap_or((text, ""));
+        Self {
+            code: code.to_owned(),
+            detail: detail.to_owned(),
+        }
+    }
+
+    /// Converts the reply into a connector error. `operation` describes the operation that failed.
+    ///
+    /// Source: `src/server.c` of Redis 7.0, which lists the shared errors.
+    pub(crate) fn to_error(&self, operation: &str) -> ConnectorError {
+        let (kind, hint) = match &*self.code {
+            "NOAUTH" | "WRONGPASS" => (
+                ErrorKind::Auth,
+                "set `username` and `password` to the credentials of a Redis user",
+            ),
+            "NOPERM" => (
+                ErrorKind::Auth,
+                "grant the permission with `ACL SETUSER`; the connector's documentation lists \
+                 the required permissions",
+            ),
+            "DENIED" => (
+                ErrorKind::Auth,
+                "the server is in protected mode; configure a password on it and set `password`",
+            ),
+            "WRONGTYPE" => (
+                ErrorKind::Auth,
+                "the key is not a stream; use a different key or delete this one",
+            ),
+            "CROSSSLOT" => (
+                ErrorKind::Auth,
+                "these streams are in different cluster slots; use a single stream, or put the \
+                 same `{tag}` in every name",
+            ),
+            "MOVED" | "ASK" => (
+                ErrorKind::Auth,
+                "the stream is on another cluster node; set `addr` to the node named in the error",
+            ),
+            "READONLY" => (
+                ErrorKind::Unavailable,
+                "the server is a replica; set `addr` to the primary",
+            ),
+            "OOM" => (
+                ErrorKind::Unavailable,
+                "the server is out of memory; raise `maxmemory` or trim streams",
+            ),
+            "MISCONF" => (
+                ErrorKind::Unavailable,
+                "the server cannot write to disk; check its log for the cause",
+            ),
+            "NOREPLICAS" => (
+                ErrorKind::Unavailable,
+                "too few replicas are connected; check the server's `min-replicas-to-write` setting",
+            ),
+            // Caused by a single message, which the engine will isolate.
+            "ERR" if self.detail.contains("invalid bulk length") => (
+                ErrorKind::Rejected,
+                "a message exceeds the server's `proto-max-bulk-len` setting",
+            ),
+            "ERR" if self.detail.contains("unknown command") => (
+                ErrorKind::Auth,
+                "the server is too old, or the command is disabled",
+            ),
+            _ => {
+                let message = format!("{operation} failed: {self}");
+                return ConnectorError::new(ErrorKind::Unavailable, message);
+            }
+        };
+        ConnectorError::new(kind, format!("{operation} failed: {self}")).with_mend(hint)
+    }
+}
+
+impl std::fmt::Display for RedisErrorReply {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} {}", self.code, self.detail)
+    }
+}
+
+/// Converts an error reply into `Err` and any other reply into `Ok`.
+pub(crate) fn into_result(value: RespValue) -> Result<RespValue, RedisErrorReply> {
+    match value {
+        RespValue::Error(error) => Err(error),
+        value => Ok(value),
+    }
+}

@@ -1,0 +1,198 @@
+//! Preflight checks of the server's settings, plus stream discovery and sampling.
+
+use hermod_sdk::{ConnectorError, Dataset, FindingSeverity, Message, PreflightFinding, Text};
+
+use super::{
+    client::RedisConnection,
+    entry::{RedisEntryList, expect_array, text, unexpected_reply},
+    protocol::{RedisPipeline, RespValue, cmd},
+    stream_info::parse_stream_info,
+};
+
+/// Maximum number of streams to list.
+const STREAMS_MAX: usize = 1000;
+
+/// Returns the output of `INFO`, or an empty string if the user may not run it.
+async fn info(link: &RedisConnection) -> Result<String, ConnectorError> {
+    let reply = link
+        .try_query(cmd("INFO"), "reading server information")
+        .await?;
+    Ok(match reply {
+        Ok(RespValue::Text(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
+        _ => String::new(),
+    })
+}
+
+fn info_field<'a>(info: &'a str, name: &str) -> Option<&'a str> {
+    let mut lines = info.lines().filter_map(|line| line.split_once(':'));
+    let found = lines.find(|(key, _)| *key == name);
+    found.map(|(_, value)| value.trim())
+}
+
+/// Reports server settings that put streams at risk, for both sources and sinks.
+pub(crate) async fn server(
+    link: &RedisConnection,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let info = info(link).await?;
+    let mut findings = Vec::new();
+    if let Some(policy) = info_field(&info, "maxmemory_policy")
+        && policy.starts_with("allkeys")
+    {
+        let text = format!(
+            "`maxmemory-policy` is `{policy}`, so the server may evict entire streams under memory pressure"
+        );
+        let finding = PreflightFinding::new(FindingSeverity::Warning, text);
+        findings.push(finding.with_mend("CONFIG SET maxmemory-policy noeviction"));
+    }
+    let version = info_field(&info, "redis_version").unwrap_or_default();
+    let major = version
+        .split('.')
+        .next()
+        .and_then(|major| major.parse().ok());
+    if major.is_some_and(|major: u32| major < 7) {
+        let text = format!(
+            "the server runs version {version}; before 7.0, Hermod cannot detect entries that \
+             are trimmed before they are read"
+        );
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
+    }
+    Ok(findings)
+}
+
+/// Reports settings under which a crash loses acknowledged entries.
+pub(crate) async fn durability(
+    link: &RedisConnection,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let info = info(link).await?;
+    let mut command = cmd("CONFIG");
+    command.arg("GET").arg("appendfsync");
+    let reply = link.try_query(command, "reading a setting").await?;
+    let reply = reply.unwrap_or(RespValue::Nil);
+    let fsync_policy = reply.as_array().and_then(|pair| text(pair.get(1)?));
+    let found = match (info_field(&info, "aof_enabled"), fsync_policy) {
+        (Some("0"), _) => Some((
+            FindingSeverity::Warning,
+            "`appendonly` is `no`, so a server crash loses acknowledged entries",
+            "CONFIG SET appendonly yes",
+        )),
+        (_, Some("everysec")) => Some((
+            FindingSeverity::Note,
+            "`appendfsync` is `everysec`, so a machine crash can lose the last second of writes",
+            "CONFIG SET appendfsync always",
+        )),
+        (_, Some("no")) => Some((
+            FindingSeverity::Warning,
+            "`appendfsync` is `no`, so a machine crash loses writes that the operating system has not flushed",
+            "CONFIG SET appendfsync always",
+        )),
+        _ => None,
+    };
+    let finding =
+        found.map(|(weight, text, hint)| PreflightFinding::new(weight, text).with_mend(hint));
+    Ok(finding.into_iter().collect())
+}
+
+async fn key_type(link: &RedisConnection, key: &str) -> Result<String, ConnectorError> {
+    let mut command = cmd("TYPE");
+    command.arg(key);
+    let reply = link.query(command, "checking the type of a key").await?;
+    text(&reply).map(str::to_owned).ok_or_else(unexpected_reply)
+}
+
+/// Checks a stream that a sink writes to.
+pub(crate) async fn sink_stream(
+    link: &RedisConnection,
+    key: &str,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let kind = key_type(link, key).await?;
+    if matches!(&*kind, "none" | "stream") {
+        return Ok(Vec::new());
+    }
+    let text = format!("key `{key}` is a {kind}, not a stream");
+    let finding = PreflightFinding::new(FindingSeverity::Fault, text);
+    Ok(vec![finding.with_mend("set `stream` to a different key")])
+}
+
+/// Checks a stream that a source reads from.
+pub(crate) async fn source_stream(
+    link: &RedisConnection,
+    key: &str,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    if key_type(link, key).await? == "none" {
+        let text = format!("stream `{key}` does not exist yet; the source will wait for it");
+        return Ok(vec![PreflightFinding::new(FindingSeverity::Note, text)]);
+    }
+    sink_stream(link, key).await
+}
+
+/// Lists streams and their lengths.
+pub(crate) async fn streams(link: &RedisConnection) -> Result<Vec<Dataset>, ConnectorError> {
+    let mut names: Vec<String> = Vec::new();
+    let mut from = "0".to_owned();
+    loop {
+        let mut command = cmd("SCAN");
+        command
+            .arg(&from)
+            .arg("COUNT")
+            .number(1000_u64)
+            .arg("TYPE")
+            .arg("stream");
+        let reply = expect_array(link.query(command, "listing streams").await?)?;
+        let [next, found] = <[RespValue; 2]>::try_from(reply).map_err(|_| unexpected_reply())?;
+        names.extend(
+            expect_array(found)?
+                .iter()
+                .filter_map(text)
+                .map(str::to_owned),
+        );
+        text(&next)
+            .ok_or_else(unexpected_reply)?
+            .clone_into(&mut from);
+        if from == "0" || names.len() >= STREAMS_MAX {
+            break;
+        }
+    }
+    names.sort_unstable();
+    // `SCAN` may return a key more than once.
+    names.dedup();
+    names.truncate(STREAMS_MAX);
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut commands = RedisPipeline::default();
+    for name in &names {
+        commands.cmd("XINFO").arg("STREAM").arg(name);
+    }
+    let replies = link.pipeline(commands, "inspecting streams").await?;
+    let mut datasets = Vec::new();
+    for (name, reply) in names.into_iter().zip(replies) {
+        // The stream may have been deleted since the scan.
+        if let Some(stream_info) = parse_stream_info(reply)? {
+            let mut dataset = Dataset::new("stream", "", name);
+            dataset.rows = Some(stream_info.length);
+            datasets.push(dataset);
+        }
+    }
+    Ok(datasets)
+}
+
+/// Returns the newest entries of a stream.
+pub(crate) async fn sample(
+    link: &RedisConnection,
+    stream: &str,
+    messages: usize,
+    payload: &str,
+) -> Result<Vec<Message>, ConnectorError> {
+    let mut command = cmd("XREVRANGE");
+    command
+        .arg(stream)
+        .arg("+")
+        .arg("-")
+        .arg("COUNT")
+        .number(messages);
+    let listed = RedisEntryList::from_reply(link.query(command, "reading a sample").await?)?;
+    let (stream, entries) = (Text::from(stream), listed.entries.into_iter().rev());
+    Ok(entries
+        .map(|entry| entry.into_message(&stream, payload))
+        .collect())
+}

@@ -1,0 +1,325 @@
+//! Encodes a batch as stream entries.
+
+use std::{collections::HashSet, time::Duration};
+
+use bytes::Bytes;
+use hermod_connectors_kit::idempotency::IdempotencyKeys;
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, Message, Operation, OutputFormat, RecordOutcome, SinkContext,
+    Text,
+};
+use serde_json::Value;
+
+use super::config::{RedisFields, RedisSinkConfig, RedisStreamTemplate};
+use crate::redis::protocol::{RedisPipeline, cmd};
+
+/// Source: <https://redis.io/docs/latest/develop/programmability/eval-intro/>
+const DEDUP_SCRIPT: &str = include_str!("remember.lua");
+
+/// Settings for encoding messages as entries.
+#[derive(Clone, Debug)]
+pub(crate) struct RedisEntryEncoder {
+    pub(crate) route: RedisStreamTemplate,
+    fields: RedisFields,
+    format: OutputFormat,
+    maxlen: u64,
+    /// How long message IDs are retained for deduplication.
+    ttl: Option<Duration>,
+    namespace: String,
+    /// Scopes the IDs to a workflow and sink. IDs are unique only within a workflow, and two sinks
+    /// may write the same message.
+    scope: String,
+    /// Maximum value size that the server accepts.
+    pub(crate) value_bytes_max: usize,
+}
+
+impl RedisEntryEncoder {
+    pub(crate) fn new(config: &RedisSinkConfig, cx: &SinkContext) -> Result<Self, ConnectorError> {
+        let internal = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let defaults = IdempotencyKeys::installed();
+        let ttl = config.idempotency_ttl_ms.map(Duration::from_millis);
+        Ok(Self {
+            route: config.route().map_err(internal)?,
+            fields: config.fields,
+            format: config.format,
+            maxlen: config.maxlen.unwrap_or(0),
+            ttl: config.deduplicate.then(|| ttl.unwrap_or(defaults.ttl)),
+            namespace: config
+                .idempotency_namespace
+                .clone()
+                .unwrap_or(defaults.namespace),
+            scope: format!("{}/{}", cx.workflow, cx.sink),
+            value_bytes_max: usize::MAX,
+        })
+    }
+
+    fn encode(&self, message: &Message) -> Result<(String, Vec<RedisEntryField>), String> {
+        let stream = self.route.render(message)?;
+        let fields = match self.fields {
+            RedisFields::Message => self.message_fields(message),
+            RedisFields::Payload => payload_fields(message)?,
+        };
+        let longest = fields.iter().map(|(_, value)| value.len()).max();
+        if longest.is_some_and(|longest| longest > self.value_bytes_max) {
+            return Err(format!(
+                "a field of {} bytes exceeds the server's `proto-max-bulk-len` limit of {}",
+                longest.unwrap_or_default(),
+                self.value_bytes_max
+            ));
+        }
+        Ok((stream, fields))
+    }
+
+    fn message_fields(&self, message: &Message) -> Vec<RedisEntryField> {
+        let mut fields = Vec::with_capacity(2);
+        fields.push((name("id"), text(&message.id)));
+        if message.operation != Operation::Event {
+            fields.push((name("operation"), message.operation.name().into()));
+        }
+        for (field_name, value) in [
+            ("database", &message.database),
+            ("schema", &message.schema),
+            ("table", &message.table),
+        ] {
+            if !value.is_empty() {
+                fields.push((name(field_name), text(value)));
+            }
+        }
+        if let Some(key) = &message.key {
+            fields.push((name("key"), key.clone()));
+        }
+        let headers = message.headers().iter();
+        fields.extend(headers.map(|(field_name, value)| (text(field_name), value.clone())));
+        if !message.payload.is_absent() || self.format == OutputFormat::Json {
+            fields.push((name("payload"), self.format.body(message)));
+        }
+        fields
+    }
+
+    /// Returns the prefix of a stream's deduplication keys. Its hash tag puts them in the same
+    /// cluster slot as the stream.
+    fn dedup_key_prefix(&self, stream: &str) -> String {
+        let (namespace, owner) = (&self.namespace, &self.scope);
+        format!("{namespace}:{{{}}}:{owner}", hash_tag(stream))
+    }
+
+    /// Returns harmless commands that require the same permissions as deduplication, or `None` if
+    /// deduplication is off.
+    pub(crate) fn permission_probe(&self) -> Option<RedisPipeline> {
+        self.ttl?;
+        let name = self.dedup_key_prefix("attempt");
+        let mut commands = cmd("HSET");
+        commands.arg(&name).arg("").arg("");
+        commands.cmd("PEXPIRE").arg(&name).number(1_u64);
+        Some(commands)
+    }
+}
+
+/// Returns the part of a key that Redis Cluster hashes to choose a slot.
+///
+/// Source: <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>
+fn hash_tag(key: &str) -> &str {
+    let inner = key
+        .split_once('{')
+        .and_then(|(_, rest)| rest.split_once('}'));
+    inner.map_or(key, |(tag, _)| if tag.is_empty() { key } else { tag })
+}
+
+type RedisEntryField = (Bytes, Bytes);
+
+fn name(name: &'static str) -> Bytes {
+    Bytes::from_static(name.as_bytes())
+}
+
+fn text(text: &Text) -> Bytes {
+    text.as_bytes().clone()
+}
+
+/// Returns the fields of the payload, or of the before image if there is no payload. Null values
+/// are omitted.
+fn payload_fields(message: &Message) -> Result<Vec<RedisEntryField>, String> {
+    let mut payload = match &message.before {
+        Some(before) if message.payload.is_absent() => before.clone().into(),
+        _ => message.payload.clone(),
+    };
+    let value = payload.value().map_err(|error| error.to_string())?;
+    let Value::Object(object) = value else {
+        return Err("the payload must be a JSON object when `fields` is `payload`".to_owned());
+    };
+    let mut fields = Vec::with_capacity(object.len() + 1);
+    if message.operation != Operation::Event {
+        fields.push((name("_operation"), message.operation.name().into()));
+    }
+    for (field_name, value) in object {
+        fields.push(match value {
+            Value::Null => continue,
+            Value::String(value) => (field_name.clone().into(), value.clone().into()),
+            value => (field_name.clone().into(), value.to_string().into()),
+        });
+    }
+    if fields.is_empty() {
+        return Err(
+            "the payload has no fields, but a stream entry requires at least one".to_owned(),
+        );
+    }
+    Ok(fields)
+}
+
+/// An encoded entry and the index of its message in the batch.
+struct EncodedRedisEntry {
+    index: usize,
+    stream: usize,
+    fields: Vec<RedisEntryField>,
+}
+
+/// The messages of a batch that could be encoded.
+pub(crate) struct RedisEntryBatch<'a> {
+    encoder: &'a RedisEntryEncoder,
+    batch: &'a Batch,
+    streams: Vec<String>,
+    entries: Vec<EncodedRedisEntry>,
+    /// Batch indexes of the messages that could not be encoded, with the reasons.
+    rejected: Vec<(usize, String)>,
+}
+
+impl<'a> RedisEntryBatch<'a> {
+    pub(crate) fn encode(encoder: &'a RedisEntryEncoder, batch: &'a Batch) -> Self {
+        let mut entries = Self {
+            encoder,
+            batch,
+            streams: Vec::new(),
+            entries: Vec::with_capacity(batch.records.len()),
+            rejected: Vec::new(),
+        };
+        for (index, record) in batch.records.iter().enumerate() {
+            match encoder.encode(&record.message) {
+                Ok((stream, fields)) => {
+                    let existing = entries
+                        .streams
+                        .iter()
+                        .position(|existing| *existing == stream);
+                    let stream = existing.unwrap_or_else(|| {
+                        entries.streams.push(stream);
+                        entries.streams.len() - 1
+                    });
+                    entries.entries.push(EncodedRedisEntry {
+                        index,
+                        stream,
+                        fields,
+                    });
+                }
+                Err(reason) => entries.rejected.push((index, reason)),
+            }
+        }
+        entries
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Returns the batch index of each entry's message.
+    pub(crate) fn batch_indexes(&self) -> impl Iterator<Item = usize> {
+        self.entries.iter().map(|entry| entry.index)
+    }
+
+    /// Returns the stream of an entry.
+    pub(crate) fn stream(&self, number: usize) -> &str {
+        let entry = self.entries.get(number);
+        entry.map_or("", |entry| &self.streams[entry.stream])
+    }
+
+    /// Returns the outcomes for the batch, assuming that all entries are written.
+    pub(crate) fn outcomes(&self) -> Vec<RecordOutcome> {
+        let mut outcomes = vec![RecordOutcome::Written; self.batch.records.len()];
+        for (index, reason) in &self.rejected {
+            let reason = reason.clone();
+            outcomes[*index] = RecordOutcome::Rejected { reason };
+        }
+        outcomes
+    }
+
+    /// Returns the command that finds entries already written, or `None` if deduplication is off.
+    pub(crate) fn duplicate_query(&self) -> Option<RedisPipeline> {
+        Some(self.dedup_command("find", self.encoder.ttl?))
+    }
+
+    /// Removes duplicates, given as 1-based indexes in the order that the script uses.
+    pub(crate) fn remove_duplicates(&mut self, duplicates: &[usize]) {
+        let existing: HashSet<usize> = duplicates.iter().copied().collect();
+        let mut by_stream: Vec<usize> = (0..self.entries.len()).collect();
+        by_stream.sort_by_key(|number| self.entries[*number].stream);
+        let mut is_duplicate = vec![false; self.entries.len()];
+        for (script_index, number) in (1..).zip(by_stream) {
+            is_duplicate[number] = existing.contains(&script_index);
+        }
+        let mut is_duplicate = is_duplicate.into_iter();
+        self.entries.retain(|_| is_duplicate.next() != Some(true));
+    }
+
+    /// Returns the transaction that appends all entries.
+    pub(crate) fn transaction(&self) -> RedisPipeline {
+        let mut commands = cmd("MULTI");
+        let mut remaining = vec![0; self.streams.len()];
+        for entry in &self.entries {
+            remaining[entry.stream] += 1;
+        }
+        for entry in &self.entries {
+            commands.cmd("XADD").arg(&self.streams[entry.stream]);
+            remaining[entry.stream] -= 1;
+            if self.encoder.maxlen > 0 && remaining[entry.stream] == 0 {
+                commands.arg("MAXLEN").arg("~").number(self.encoder.maxlen);
+            }
+            commands.arg("*");
+            for (name, value) in &entry.fields {
+                commands.arg(name).arg(value);
+            }
+        }
+        if let Some(ttl) = self.encoder.ttl {
+            commands.append(self.dedup_command("keep", ttl));
+        }
+        commands.cmd("EXEC");
+        commands
+    }
+
+    /// Returns the script call that looks up or records the message IDs.
+    fn dedup_command(&self, task: &str, ttl: Duration) -> RedisPipeline {
+        let mut command = cmd("EVAL");
+        command.arg(DEDUP_SCRIPT).number(2 * self.streams.len());
+        for stream in &self.streams {
+            command
+                .arg(stream)
+                .arg(self.encoder.dedup_key_prefix(stream));
+        }
+        command.arg(task).number(ttl.as_millis().max(1));
+        for stream in 0..self.streams.len() {
+            let stream_entries = || self.entries.iter().filter(|entry| entry.stream == stream);
+            command.number(stream_entries().count());
+            for entry in stream_entries() {
+                command.arg(&self.batch.records[entry.index].message.id);
+            }
+        }
+        command
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn extracts_cluster_hash_tag() {
+        for (stream, expected) in [
+            ("orders", "orders"),
+            ("{shop}:orders", "shop"),
+            ("{}:orders", "{}:orders"),
+            ("a{b}c{d}", "b"),
+        ] {
+            assert_eq!(hash_tag(stream), expected, "{stream}");
+        }
+    }
+}

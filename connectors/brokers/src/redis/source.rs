@@ -1,0 +1,350 @@
+//! The `redis` source, which reads streams either from its own stored position or as a member of a
+//! consumer group.
+
+mod config;
+mod cursor;
+mod fetch;
+mod group;
+mod open;
+mod position;
+mod standalone;
+
+use std::collections::VecDeque;
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    ResumeMode, SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector,
+    SourceContext, SourceGauge, SourceReport, Text,
+};
+
+use self::{
+    fetch::{EntrySizeEstimator, FetchedRedisEntries, RedisPendingFetch},
+    group::{RedisGroupConsumer, RedisPendingEntries},
+    position::RedisPositionKind,
+    standalone::RedisStandaloneReader,
+};
+use super::{client::RedisConnection, entry::RedisStreamEntry, preflight, protocol::cmd};
+
+pub use config::{RedisLossPolicy, RedisSourceConfig, RedisStartFrom};
+pub use position::RedisStreamPosition;
+
+/// How entries are read: with `XREAD` or through a consumer group.
+enum RedisReadMode {
+    Standalone {
+        log: RedisStandaloneReader,
+        fetching: Option<RedisPendingFetch<(RedisStandaloneReader, FetchedRedisEntries)>>,
+    },
+    Group {
+        group: RedisGroupConsumer,
+        fetching: Option<RedisPendingFetch<(RedisGroupConsumer, FetchedRedisEntries)>>,
+        session_id: u64,
+        pending: Vec<RedisPendingEntries>,
+        /// A separate connection, because acknowledgments would queue behind the blocking read on
+        /// the main one.
+        ack_connection: RedisConnection,
+    },
+}
+
+/// Reads entries from Redis streams.
+pub struct RedisStreamSource {
+    connection: RedisConnection,
+    reader: RedisReadMode,
+    streams: Vec<Text>,
+    /// Fetched entries that have not been returned yet, in chunks that each belong to one stream.
+    ready: VecDeque<(usize, VecDeque<RedisStreamEntry>)>,
+    /// Positions to store before any entry is read.
+    initial_positions: VecDeque<Position>,
+    size_estimator: EntrySizeEstimator,
+    payload_field: String,
+    generation: u64,
+    marks_each: bool,
+}
+
+impl RedisStreamSource {
+    /// Waits for entries. If more are available, prefetches them while the current ones are
+    /// converted to messages.
+    ///
+    /// # Cancel safety
+    /// A request in flight is kept for the next call.
+    async fn fetch(&mut self, limit: ReadLimit) -> Result<(), ConnectorError> {
+        let (link, streams) = (&self.connection, self.streams.len());
+        let count = self.size_estimator.count(limit, streams);
+        let fetched = match &mut self.reader {
+            RedisReadMode::Standalone { log, fetching } => {
+                let request =
+                    || RedisPendingFetch::new(count, log.clone().fetch(link.clone(), count));
+                let result = fetching.get_or_insert_with(request).wait().await;
+                let completed = fetching.take();
+                let (updated, fetched) = result?;
+                *log = updated;
+                self.size_estimator.observe(&fetched);
+                if completed.is_some_and(|completed| completed.is_full(&fetched)) {
+                    let (next, count) = (
+                        log.advanced_past(&fetched),
+                        self.size_estimator.count(limit, streams),
+                    );
+                    let next = RedisPendingFetch::new(count, next.fetch(link.clone(), count));
+                    *fetching = Some(next.start());
+                }
+                fetched
+            }
+            RedisReadMode::Group {
+                group,
+                fetching,
+                pending,
+                ..
+            } => {
+                let request =
+                    || RedisPendingFetch::new(count, group.clone().fetch(link.clone(), count));
+                let result = fetching.get_or_insert_with(request).wait().await;
+                let completed = fetching.take();
+                let (updated, mut fetched) = result?;
+                *group = updated;
+                self.size_estimator.observe(&fetched);
+                if completed.is_some_and(|completed| completed.is_full(&fetched)) {
+                    let (next, count) = (group.clone(), self.size_estimator.count(limit, streams));
+                    let next = RedisPendingFetch::new(count, next.fetch(link.clone(), count));
+                    *fetching = Some(next.start());
+                }
+                for (index, entries) in &mut fetched {
+                    pending[*index].register(entries);
+                }
+                fetched
+            }
+        };
+        let fetched = fetched
+            .into_iter()
+            .filter(|(_, entries)| !entries.is_empty());
+        let fetched = fetched.map(|(index, entries)| (index, entries.into()));
+        self.ready.extend(fetched);
+        Ok(())
+    }
+
+    /// Advances past an entry and returns the new position.
+    fn advance(&mut self, index: usize, entry: &RedisStreamEntry) -> RedisPositionKind {
+        let id = entry.id;
+        match &mut self.reader {
+            RedisReadMode::Standalone { log, .. } => {
+                let cursor = &mut log.cursors[index];
+                cursor.advance(id);
+                let number = cursor.number;
+                RedisPositionKind::Entry { id, number }
+            }
+            RedisReadMode::Group {
+                group,
+                session_id: opening,
+                pending,
+                ..
+            } => RedisPositionKind::Given {
+                group: group.name.clone(),
+                opening: *opening,
+                count: pending[index].record_emitted(id),
+                id,
+            },
+        }
+    }
+
+    fn position(
+        &self,
+        index: usize,
+        entry_position: RedisPositionKind,
+    ) -> Result<Position, ConnectorError> {
+        let stream = self.streams[index].clone();
+        let position = Position::of_part(
+            self.generation,
+            stream,
+            &RedisStreamPosition(entry_position),
+        );
+        position.map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
+                .with_source(error)
+        })
+    }
+
+    /// Returns buffered entries from one stream at a time, because each stream has its own
+    /// position.
+    fn take_ready(&mut self, limit: ReadLimit) -> Result<Option<SourceBatch>, ConnectorError> {
+        let Some((index, mut entries)) = self.ready.pop_front() else {
+            return Ok(None);
+        };
+        let (mut messages, mut bytes) = (Vec::new(), 0);
+        let mut position = None;
+        while messages.len() < limit.messages.max(1)
+            && let Some(entry) = entries.front()
+        {
+            bytes += entry.size();
+            if !messages.is_empty() && bytes > limit.bytes {
+                break;
+            }
+            let Some(entry) = entries.pop_front() else {
+                break;
+            };
+            let entry_position = self.advance(index, &entry);
+            let mut message = entry.into_message(&self.streams[index], &self.payload_field);
+            if self.marks_each {
+                message.position = Some(self.position(index, entry_position)?);
+            } else {
+                position = Some(entry_position);
+            }
+            messages.push(message);
+        }
+        if !entries.is_empty() {
+            self.ready.push_front((index, entries));
+        }
+        if let (Some(entry_position), Some(last)) = (position, messages.last_mut()) {
+            last.position = Some(self.position(index, entry_position)?);
+        }
+        let position = messages.last().and_then(|last| last.position.clone());
+        Ok(position.map(|position| SourceBatch { messages, position }))
+    }
+}
+
+#[async_trait]
+impl Source for RedisStreamSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        if let Some(position) = self.initial_positions.pop_front() {
+            let messages = Vec::new();
+            return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
+        }
+        loop {
+            if let Some(batch) = self.take_ready(limit)? {
+                return Ok(ReadOutcome::Batch(batch));
+            }
+            self.fetch(limit).await?;
+        }
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        self.marks_each = each;
+    }
+
+    async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
+        let RedisReadMode::Group {
+            group,
+            session_id: opening,
+            pending,
+            ack_connection,
+            ..
+        } = &mut self.reader
+        else {
+            // Without a group, the server stores no state for this source.
+            return Ok(());
+        };
+        for (stream, pending) in self.streams.iter().zip(pending) {
+            let Some(part) = position.part(stream) else {
+                continue;
+            };
+            if let RedisStreamPosition(RedisPositionKind::Given {
+                opening: acked_session,
+                count,
+                ..
+            }) = part.decode()?
+                && acked_session == *opening
+            {
+                let group_and_stream = (&*group.name, &**stream);
+                pending
+                    .acknowledge(ack_connection, group_and_stream, count)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        match &mut self.reader {
+            RedisReadMode::Standalone { fetching, .. } => *fetching = None,
+            // Leave the consumer in the group: deleting it would discard its pending entries.
+            RedisReadMode::Group { fetching, .. } => *fetching = None,
+        }
+        Ok(())
+    }
+
+    fn report(&self) -> SourceReport {
+        let mut report = SourceReport::default();
+        match &self.reader {
+            RedisReadMode::Standalone { log, .. } => {
+                report.phase = "reading entries".into();
+                let behind = log
+                    .backlog
+                    .map(|waiting| SourceGauge::new("entries_behind", waiting as f64));
+                report.gauges.extend(behind);
+                report.warning.clone_from(&log.lost);
+            }
+            RedisReadMode::Group { group, .. } => {
+                report.phase = "reading entries as a consumer group member".into();
+                let removed = group.removed;
+                report
+                    .gauges
+                    .push(SourceGauge::new("entries_lost", removed as f64));
+                report.warning = (removed > 0).then(|| {
+                    format!("{removed} entries were trimmed or deleted before they were delivered")
+                });
+            }
+        }
+        report
+    }
+}
+
+#[async_trait]
+impl SourceConnector for RedisStreamSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "redis",
+        title: "Redis Streams",
+        summary: "Reads Redis streams, either directly or as a member of a consumer group.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: true,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("Redis 7.0");
+    type Config = RedisSourceConfig;
+    type At = RedisStreamPosition;
+
+    async fn open(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        open::source(config, position, &cx).await
+    }
+
+    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        let link = RedisConnection::open(&config.server).await?;
+        link.query(cmd("PING"), "pinging the server").await?;
+        Ok(())
+    }
+
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        let terms = SourceCapabilities::of(&Self::SPEC);
+        match config.group {
+            Some(_) => terms.resumes(ResumeMode::Redelivers),
+            None => terms,
+        }
+    }
+
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = RedisConnection::open(&config.server).await?;
+        let mut findings = preflight::server(&link).await?;
+        for stream in config.streams() {
+            findings.extend(preflight::source_stream(&link, &stream).await?);
+        }
+        Ok(findings)
+    }
+
+    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        preflight::streams(&RedisConnection::open(&config.server).await?).await
+    }
+
+    async fn sample(
+        config: &Self::Config,
+        dataset: &Dataset,
+        messages: usize,
+    ) -> Result<Vec<Message>, ConnectorError> {
+        let link = RedisConnection::open(&config.server).await?;
+        preflight::sample(&link, &dataset.name, messages, &config.payload_field).await
+    }
+}

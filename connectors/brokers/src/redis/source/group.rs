@@ -1,0 +1,296 @@
+//! Reads through a consumer group, where the server tracks each consumer's pending entries until
+//! they are acknowledged.
+//!
+//! This consumer's pending entries from its previous run come first, then entries abandoned by
+//! other consumers, then new entries.
+
+use std::{
+    collections::{HashSet, VecDeque},
+    time::{Duration, Instant},
+};
+
+use hermod_sdk::ConnectorError;
+
+use super::fetch::{BLOCK_TIMEOUT, FetchedRedisEntries};
+use crate::redis::{
+    client::RedisConnection,
+    entry::{
+        RedisEntryId, RedisEntryList, RedisStreamEntry, expect_array, parse_xread_reply,
+        unexpected_reply,
+    },
+    protocol::{RedisPipeline, RespValue, cmd},
+};
+
+/// Maximum number of entries per `XACK`.
+const ACK_BATCH_MAX: usize = 1000;
+
+/// Consumer group state for one stream.
+#[derive(Clone, Debug)]
+pub(crate) struct GroupStreamState {
+    pub(crate) stream: String,
+    /// Cursor for rereading this consumer's pending entries. `None` once all have been read.
+    pending_cursor: Option<RedisEntryId>,
+    /// Cursor for claiming abandoned entries. `None` between claim rounds.
+    claim_cursor: Option<RedisEntryId>,
+}
+
+/// The state needed to fetch entries as a group member.
+#[derive(Clone, Debug)]
+pub(crate) struct RedisGroupConsumer {
+    pub(crate) name: String,
+    pub(crate) consumer: String,
+    pub(crate) streams: Vec<GroupStreamState>,
+    pub(crate) claim_idle: Duration,
+    next_claim: Instant,
+    /// Number of entries that were deleted from their stream while pending.
+    pub(crate) removed: u64,
+}
+
+impl RedisGroupConsumer {
+    pub(crate) fn new(
+        name: String,
+        consumer: String,
+        streams: impl IntoIterator<Item = String>,
+        idle: Duration,
+    ) -> Self {
+        let stream_state = |stream| GroupStreamState {
+            stream,
+            pending_cursor: Some(RedisEntryId::ZERO),
+            claim_cursor: None,
+        };
+        Self {
+            name,
+            consumer,
+            streams: streams.into_iter().map(stream_state).collect(),
+            claim_idle: idle,
+            next_claim: Instant::now(),
+            removed: 0,
+        }
+    }
+
+    /// Waits for entries and returns them, possibly none, along with the updated state.
+    pub(crate) async fn fetch(
+        mut self,
+        link: RedisConnection,
+        count: usize,
+    ) -> Result<(Self, FetchedRedisEntries), ConnectorError> {
+        let pending = self.read_pending(&link, count).await?;
+        if !pending.is_empty() {
+            return Ok((self, pending));
+        }
+        let abandoned = self.claim_idle_entries(&link, count).await?;
+        if !abandoned.is_empty() {
+            return Ok((self, abandoned));
+        }
+        let wait = BLOCK_TIMEOUT.min(self.next_claim.saturating_duration_since(Instant::now()));
+        let mut command = self.command(count, Some(wait.max(Duration::from_millis(1))));
+        command.arg("STREAMS");
+        for stream_state in &self.streams {
+            command.arg(&stream_state.stream);
+        }
+        for _ in &self.streams {
+            command.arg(">");
+        }
+        let reply = link.query_with_timeout(command, "reading", BLOCK_TIMEOUT + link.timeout());
+        let reply = reply
+            .await?
+            .map_err(|error_reply| error_reply.to_error("reading"))?;
+        let mut fetched = FetchedRedisEntries::new();
+        for (name, entry_list) in parse_xread_reply(reply)? {
+            fetched.push((self.index(&name)?, entry_list.entries));
+        }
+        Ok((self, fetched))
+    }
+
+    fn index(&self, name: &[u8]) -> Result<usize, ConnectorError> {
+        let mut states = self.streams.iter();
+        let found = states.position(|stream_state| stream_state.stream.as_bytes() == name);
+        found.ok_or_else(unexpected_reply)
+    }
+
+    fn command(&self, count: usize, wait: Option<Duration>) -> RedisPipeline {
+        let mut command = cmd("XREADGROUP");
+        command.arg("GROUP").arg(&self.name).arg(&self.consumer);
+        command.arg("COUNT").number(count);
+        if let Some(wait) = wait {
+            command.arg("BLOCK").number(wait.as_millis());
+        }
+        command
+    }
+
+    /// Returns this consumer's pending entries from its previous run.
+    async fn read_pending(
+        &mut self,
+        link: &RedisConnection,
+        count: usize,
+    ) -> Result<FetchedRedisEntries, ConnectorError> {
+        let mut fetched = FetchedRedisEntries::new();
+        for index in 0..self.streams.len() {
+            while let Some(from) = self.streams[index].pending_cursor {
+                let mut command = self.command(count, None);
+                command.arg("STREAMS").arg(&self.streams[index].stream);
+                command.arg(from.to_string());
+                let reply = link.query(command, "reading pending entries").await?;
+                let entry_list = parse_xread_reply(reply)?
+                    .pop()
+                    .map(|(_, entry_list)| entry_list);
+                let entry_list = entry_list.unwrap_or_default();
+                self.streams[index].pending_cursor = entry_list.last_id();
+                self.acknowledge_deleted(link, index, &entry_list.removed)
+                    .await?;
+                if !entry_list.entries.is_empty() {
+                    fetched.push((index, entry_list.entries));
+                    break;
+                }
+            }
+        }
+        Ok(fetched)
+    }
+
+    /// Claims entries abandoned by other consumers, or by this one when a reply was lost.
+    async fn claim_idle_entries(
+        &mut self,
+        link: &RedisConnection,
+        count: usize,
+    ) -> Result<FetchedRedisEntries, ConnectorError> {
+        if Instant::now() >= self.next_claim {
+            self.next_claim = Instant::now() + self.claim_idle;
+            for stream_state in &mut self.streams {
+                stream_state.claim_cursor = Some(RedisEntryId::ZERO);
+            }
+        }
+        let mut fetched = FetchedRedisEntries::new();
+        for index in 0..self.streams.len() {
+            while let Some(from) = self.streams[index].claim_cursor {
+                let mut command = cmd("XAUTOCLAIM");
+                command.arg(&self.streams[index].stream).arg(&self.name);
+                command
+                    .arg(&self.consumer)
+                    .number(self.claim_idle.as_millis());
+                command.arg(from.to_string()).arg("COUNT").number(count);
+                let reply = link.try_query(command, "claiming idle entries").await?;
+                let reply = match reply {
+                    Ok(reply) => reply,
+                    // `XAUTOCLAIM` requires Redis 6.2; older servers get no claiming.
+                    Err(error_reply) if error_reply.detail.contains("unknown command") => {
+                        self.streams[index].claim_cursor = None;
+                        break;
+                    }
+                    Err(error_reply) => return Err(error_reply.to_error("claiming idle entries")),
+                };
+                let (next, entry_list, removed) = parse_autoclaim_reply(reply)?;
+                self.streams[index].claim_cursor = (next != RedisEntryId::ZERO).then_some(next);
+                // Redis 7.0 and later drop these from the pending list automatically.
+                self.count_removed(index, &removed);
+                self.acknowledge_deleted(link, index, &entry_list.removed)
+                    .await?;
+                if !entry_list.entries.is_empty() {
+                    fetched.push((index, entry_list.entries));
+                    break;
+                }
+            }
+        }
+        Ok(fetched)
+    }
+
+    /// Acknowledges pending entries that are no longer in the stream.
+    async fn acknowledge_deleted(
+        &mut self,
+        link: &RedisConnection,
+        index: usize,
+        removed: &[RedisEntryId],
+    ) -> Result<(), ConnectorError> {
+        self.count_removed(index, removed);
+        acknowledge(link, &self.name, &self.streams[index].stream, removed).await
+    }
+
+    fn count_removed(&mut self, index: usize, removed: &[RedisEntryId]) {
+        let (Some(first), Some(last)) = (removed.first(), removed.last()) else {
+            return;
+        };
+        self.removed += removed.len() as u64;
+        let (stream, count) = (&self.streams[index].stream, removed.len());
+        tracing::warn!(
+            "{count} entries of stream `{stream}` between `{first}` and `{last}` were trimmed \
+             or deleted before they were delivered"
+        );
+    }
+}
+
+/// Parses an `XAUTOCLAIM` reply into the next cursor, the claimed entries and the IDs of deleted
+/// entries.
+fn parse_autoclaim_reply(
+    reply: RespValue,
+) -> Result<(RedisEntryId, RedisEntryList, Vec<RedisEntryId>), ConnectorError> {
+    let mut parts = expect_array(reply)?.into_iter();
+    let (Some(next), Some(entries)) = (parts.next(), parts.next()) else {
+        return Err(unexpected_reply());
+    };
+    let removed = parts.next().map_or(Ok(Vec::new()), expect_array)?;
+    let removed: Result<_, _> = removed.iter().map(RedisEntryId::from_reply).collect();
+    Ok((
+        RedisEntryId::from_reply(&next)?,
+        RedisEntryList::from_reply(entries)?,
+        removed?,
+    ))
+}
+
+async fn acknowledge(
+    link: &RedisConnection,
+    group: &str,
+    stream: &str,
+    ids: &[RedisEntryId],
+) -> Result<(), ConnectorError> {
+    for ids in ids.chunks(ACK_BATCH_MAX) {
+        let mut command = cmd("XACK");
+        command.arg(stream).arg(group);
+        for id in ids {
+            command.arg(id.to_string());
+        }
+        link.query(command, "acknowledging").await?;
+    }
+    Ok(())
+}
+
+/// This consumer's pending entries for one stream, in delivery order.
+#[derive(Debug, Default)]
+pub(crate) struct RedisPendingEntries {
+    /// Total number of entries emitted.
+    count: u64,
+    ids: VecDeque<RedisEntryId>,
+    id_set: HashSet<RedisEntryId>,
+}
+
+impl RedisPendingEntries {
+    /// Registers fetched entries and drops those already pending, which this consumer claimed from
+    /// itself.
+    pub(crate) fn register(&mut self, entries: &mut Vec<RedisStreamEntry>) {
+        entries.retain(|entry| self.id_set.insert(entry.id));
+    }
+
+    /// Records that an entry was emitted and returns its sequence number.
+    pub(crate) fn record_emitted(&mut self, id: RedisEntryId) -> u64 {
+        self.count += 1;
+        self.ids.push_back(id);
+        self.count
+    }
+
+    /// Acknowledges all entries up to a sequence number.
+    pub(crate) async fn acknowledge(
+        &mut self,
+        link: &RedisConnection,
+        (group, stream): (&str, &str),
+        count: u64,
+    ) -> Result<(), ConnectorError> {
+        let first = self.count - self.ids.len() as u64;
+        let ack_count = usize::try_from(count.saturating_sub(first)).unwrap_or(usize::MAX);
+        let ack_count = ack_count.min(self.ids.len());
+        let ids: Vec<RedisEntryId> = self.ids.iter().take(ack_count).copied().collect();
+        acknowledge(link, group, stream, &ids).await?;
+        self.ids.drain(..ack_count);
+        for id in ids {
+            self.id_set.remove(&id);
+        }
+        Ok(())
+    }
+}

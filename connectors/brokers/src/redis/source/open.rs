@@ -1,0 +1,230 @@
+//! Opens the source at its stored position or at the configured start.
+
+use std::{
+    collections::VecDeque,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use hermod_sdk::{ConnectorError, ErrorKind, Position, SourceContext, Text};
+
+use super::{
+    RedisReadMode, RedisStreamSource,
+    config::{RedisSourceConfig, RedisStartFrom},
+    cursor::RedisStreamCursor,
+    fetch::{EntrySizeEstimator, handle_loss},
+    group::{RedisGroupConsumer, RedisPendingEntries},
+    position::{RedisPositionKind, RedisStreamPosition},
+    standalone::RedisStandaloneReader,
+};
+use crate::redis::{
+    client::RedisConnection,
+    entry::{RedisEntryId, expect_array, text},
+    protocol::{RespValue, cmd},
+    stream_info::{RedisStreamInfo, parse_stream_info},
+};
+
+pub(crate) async fn source(
+    config: RedisSourceConfig,
+    position: Option<Position>,
+    cx: &SourceContext,
+) -> Result<RedisStreamSource, ConnectorError> {
+    let streams = config.streams();
+    let mut stored_positions = Vec::new();
+    for stream in &streams {
+        stored_positions.push(stored_position(position.as_ref(), stream)?);
+    }
+    let link = RedisConnection::open(&config.server).await?;
+    let mut initial = Vec::new();
+    let reader = if let Some(name) = config.group.clone() {
+        for (stream, stream_position) in streams.iter().zip(&stored_positions) {
+            ensure_group(&link, &config, (&name, stream), stream_position.as_ref()).await?;
+        }
+        let consumer = config.consumer.clone();
+        let consumer = consumer.unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
+        let idle = Duration::from_millis(config.claim_idle_ms);
+        RedisReadMode::Group {
+            group: RedisGroupConsumer::new(name, consumer, streams.clone(), idle),
+            fetching: None,
+            session_id: new_session_id(),
+            pending: streams
+                .iter()
+                .map(|_| RedisPendingEntries::default())
+                .collect(),
+            ack_connection: RedisConnection::open(&config.server).await?,
+        }
+    } else {
+        let mut cursors = Vec::new();
+        for (index, (stream, stream_position)) in streams.iter().zip(stored_positions).enumerate() {
+            let is_new = stream_position.is_none() && config.start == RedisStartFrom::New;
+            let cursor = initial_cursor(&link, &config, stream, stream_position).await?;
+            if is_new {
+                let (id, number) = (cursor.id, cursor.number);
+                initial.push((index, RedisPositionKind::Entry { id, number }));
+            }
+            cursors.push(cursor);
+        }
+        RedisReadMode::Standalone {
+            log: RedisStandaloneReader {
+                cursors,
+                on_loss: config.on_loss,
+                backlog: None,
+                lost: None,
+            },
+            fetching: None,
+        }
+    };
+    let mut source = RedisStreamSource {
+        connection: link,
+        reader,
+        streams: streams.into_iter().map(Text::from).collect(),
+        ready: VecDeque::new(),
+        initial_positions: VecDeque::new(),
+        size_estimator: EntrySizeEstimator::default(),
+        payload_field: config.payload_field,
+        generation: cx.generation,
+        marks_each: true,
+    };
+    // I2: store the starting point of `new` now, however late the first entry arrives.
+    for (index, stream_position) in initial {
+        let position = source.position(index, stream_position)?;
+        source.initial_positions.push_back(position);
+    }
+    Ok(source)
+}
+
+/// Returns the stored position for a stream.
+fn stored_position(
+    position: Option<&Position>,
+    stream: &str,
+) -> Result<Option<RedisPositionKind>, ConnectorError> {
+    let Some(position) = position else {
+        return Ok(None);
+    };
+    if !position.is_of_parts() {
+        // Not a position written by this source, whatever it contains.
+        position.decode::<RedisStreamPosition>()?;
+        let message = "the stored position is not a Redis stream position";
+        return Err(ConnectorError::new(ErrorKind::Corrupt, message));
+    }
+    let part = position.part(stream);
+    let stream_position = part
+        .map(|part| part.decode::<RedisStreamPosition>())
+        .transpose()?;
+    Ok(stream_position.map(|RedisStreamPosition(stream_position)| stream_position))
+}
+
+async fn stream_info(
+    link: &RedisConnection,
+    stream: &str,
+) -> Result<Option<RedisStreamInfo>, ConnectorError> {
+    let mut command = cmd("XINFO");
+    command.arg("STREAM").arg(stream);
+    parse_stream_info(link.try_query(command, "inspecting a stream").await?)
+}
+
+async fn initial_cursor(
+    link: &RedisConnection,
+    config: &RedisSourceConfig,
+    stream: &str,
+    stream_position: Option<RedisPositionKind>,
+) -> Result<RedisStreamCursor, ConnectorError> {
+    let (id, number) = match stream_position {
+        Some(RedisPositionKind::Entry { id, number }) => (id, number),
+        Some(RedisPositionKind::Given { group, .. }) => {
+            let message = format!(
+                "stream `{stream}` was previously read through group `{group}`, so it is \
+                 unknown which entries went to its other consumers"
+            );
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message)
+                .with_mend("set `group` again, or reset the source position"));
+        }
+        None if config.start == RedisStartFrom::New => {
+            let info = stream_info(link, stream).await?.unwrap_or_default();
+            (info.newest, info.added)
+        }
+        None => (RedisEntryId::ZERO, None),
+    };
+    Ok(RedisStreamCursor {
+        stream: stream.to_owned(),
+        id,
+        number,
+    })
+}
+
+/// Creates the consumer group if it does not exist.
+async fn ensure_group(
+    link: &RedisConnection,
+    config: &RedisSourceConfig,
+    (group, stream): (&str, &str),
+    stream_position: Option<&RedisPositionKind>,
+) -> Result<(), ConnectorError> {
+    let start_id = match stream_position {
+        _ if has_group(link, group, stream).await? => return Ok(()),
+        Some(RedisPositionKind::Entry { id, .. }) => id.to_string(),
+        // Entries that were in the stream when the group was lost may be undelivered, so the new
+        // group starts at the beginning.
+        Some(RedisPositionKind::Given {
+            group: stored_group,
+            id,
+            ..
+        }) if stored_group == group => {
+            let lost = format!(
+                "group `{group}` of stream `{stream}` disappeared after entry `{id}`: the \
+                 stream was deleted, evicted or lost by the server"
+            );
+            handle_loss(lost, config.on_loss)?;
+            "0".to_owned()
+        }
+        _ => match config.start {
+            RedisStartFrom::Oldest => "0".to_owned(),
+            RedisStartFrom::New => "$".to_owned(),
+        },
+    };
+    let mut command = cmd("XGROUP");
+    command
+        .arg("CREATE")
+        .arg(stream)
+        .arg(group)
+        .arg(start_id)
+        .arg("MKSTREAM");
+    match link
+        .try_query(command, "creating the consumer group")
+        .await?
+    {
+        Err(error_reply) if error_reply.code != "BUSYGROUP" => {
+            Err(error_reply.to_error("creating the consumer group"))
+        }
+        _ => Ok(()),
+    }
+}
+
+async fn has_group(
+    link: &RedisConnection,
+    group: &str,
+    stream: &str,
+) -> Result<bool, ConnectorError> {
+    let mut command = cmd("XINFO");
+    command.arg("GROUPS").arg(stream);
+    let groups = match link
+        .try_query(command, "looking up the consumer group")
+        .await?
+    {
+        Ok(groups) => expect_array(groups)?,
+        Err(error_reply) if error_reply.detail.contains("no such key") => return Ok(false),
+        Err(error_reply) => return Err(error_reply.to_error("looking up the consumer group")),
+    };
+    // Each group is a flat array of alternating names and values.
+    Ok(groups.iter().any(|info| group_name(info) == Some(group)))
+}
+
+fn group_name(info: &RespValue) -> Option<&str> {
+    let parts = info.as_array()?;
+    let at = parts.iter().position(|part| text(part) == Some("name"))?;
+    text(parts.get(at + 1)?)
+}
+
+/// Returns an ID that distinguishes this session from earlier ones.
+fn new_session_id() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.map_or(0, |since| since.as_nanos() as u64)
+}

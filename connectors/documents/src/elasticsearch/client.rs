@@ -1,0 +1,299 @@
+//! HTTP client for a cluster, with failover between its nodes.
+
+use std::{
+    sync::atomic::{AtomicUsize, Ordering},
+    time::{Duration, SystemTime},
+};
+
+use bytes::Bytes;
+use hermod_connectors_kit::{
+    connection::{
+        access::{AuthSettings, TlsSettings},
+        proxy::ProxySettings,
+        tls::{DisabledTlsVersions, ServerTrust, build_client_config},
+        web::{
+            HttpClientOptions, LimitedBody, SecretRedactor, SensitiveHeaders,
+            describe_request_error, display_url,
+        },
+    },
+    http_status::{classify_status, retry_after},
+};
+use hermod_sdk::{ConnectorError, ErrorKind};
+use reqwest::{
+    Client, Method, StatusCode,
+    header::{AUTHORIZATION, CONTENT_TYPE},
+};
+use serde::Deserialize;
+use url::Url;
+
+use super::{config::ElasticsearchOptions, response::ElasticsearchErrorCause};
+
+/// Client for an Elasticsearch or OpenSearch cluster.
+pub(super) struct ElasticsearchClient {
+    nodes: Vec<ElasticsearchNode>,
+    /// Index of the node to try first: the last one that responded.
+    current: AtomicUsize,
+    redactor: SecretRedactor,
+}
+
+struct ElasticsearchNode {
+    client: Client,
+    url: Url,
+    /// Suffix for error messages that names the proxy, if there is one.
+    proxy_suffix: String,
+}
+
+/// An HTTP response with any status.
+pub(super) struct ElasticsearchResponse {
+    pub(super) status: StatusCode,
+    retry_after: Option<Duration>,
+    pub(super) body: Bytes,
+    node: String,
+}
+
+/// Error for a request that got no response.
+pub(super) struct ElasticsearchTransportError {
+    pub(super) error: ConnectorError,
+    /// Whether the connection closed while the request was in flight.
+    pub(super) is_connection_reset: bool,
+    is_encrypted: bool,
+}
+
+impl ElasticsearchTransportError {
+    /// Converts the error of an initial request, adding a hint if the cluster may require TLS.
+    pub(super) fn with_tls_hint(self) -> ConnectorError {
+        if self.is_connection_reset && !self.is_encrypted {
+            let fix = "if the cluster requires TLS, use `https` in `url`";
+            return self.error.with_mend(fix);
+        }
+        self.error
+    }
+}
+
+impl From<ElasticsearchTransportError> for ConnectorError {
+    fn from(failure: ElasticsearchTransportError) -> Self {
+        failure.error
+    }
+}
+
+impl ElasticsearchClient {
+    /// Creates the client without connecting.
+    pub(super) fn new(options: &ElasticsearchOptions) -> Result<Self, ConnectorError> {
+        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let mut headers = SensitiveHeaders::default();
+        if let Some(key) = &options.api_key {
+            headers.add(AUTHORIZATION, &format!("ApiKey {}", key.resolve()?.trim()))?;
+        } else if let Some(username) = &options.username {
+            let auth = AuthSettings::Basic {
+                username: username.clone(),
+                password: options.password.clone(),
+            };
+            headers.add(AUTHORIZATION, &auth.header()?)?;
+            headers.credentials.extend(auth.credentials()?);
+        }
+        let node = |url: Url| {
+            let client_options = HttpClientOptions {
+                tls: {
+                    let tls = options.tls.as_ref();
+                    // Otherwise the client would load the system trust store even for plain HTTP,
+                    // and fail on hosts that have none.
+                    let trust = match url.scheme() {
+                        "https" => tls.map_or(ServerTrust::Platform, TlsSettings::trust),
+                        _ => ServerTrust::RejectAll,
+                    };
+                    let identity = tls.and_then(TlsSettings::identity);
+                    build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())?
+                },
+                proxy: options
+                    .proxy
+                    .as_ref()
+                    .map(ProxySettings::open)
+                    .transpose()?,
+                timeout: Some(Duration::from_millis(options.timeout_ms)),
+                connect_timeout: Duration::from_millis(options.connect_timeout_ms),
+            };
+            let client = client_options.client(&url, headers.all.clone())?;
+            let proxy = options
+                .proxy
+                .as_ref()
+                .and_then(|proxy| Url::parse(&proxy.url).ok());
+            let proxy_suffix = proxy.and_then(|proxy| {
+                let (host, port) = (proxy.host_str()?, proxy.port_or_known_default()?);
+                Some(format!(" through proxy `{host}:{port}`"))
+            });
+            Ok(ElasticsearchNode {
+                client,
+                url,
+                proxy_suffix: proxy_suffix.unwrap_or_default(),
+            })
+        };
+        let nodes: Result<_, ConnectorError> = options
+            .urls()
+            .map_err(internal_error)?
+            .into_iter()
+            .map(node)
+            .collect();
+        Ok(Self {
+            nodes: nodes?,
+            current: AtomicUsize::new(0),
+            redactor: headers.credentials,
+        })
+    }
+
+    /// Sends a GET request.
+    pub(super) async fn get(
+        &self,
+        path: &str,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, ElasticsearchTransportError> {
+        self.request(Method::GET, path, None, bytes_max).await
+    }
+
+    /// Sends a POST request with a JSON body.
+    pub(super) async fn post_json(
+        &self,
+        path: &str,
+        body: Bytes,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, ElasticsearchTransportError> {
+        let body = Some((body, "application/json"));
+        self.request(Method::POST, path, body, bytes_max).await
+    }
+
+    /// Sends a POST request with an NDJSON body.
+    pub(super) async fn post_ndjson(
+        &self,
+        path: &str,
+        body: Bytes,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, ElasticsearchTransportError> {
+        let body = Some((body, "application/x-ndjson"));
+        self.request(Method::POST, path, body, bytes_max).await
+    }
+
+    async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<(Bytes, &'static str)>,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, ElasticsearchTransportError> {
+        let first = self.current.load(Ordering::Relaxed);
+        let mut index = first;
+        loop {
+            let node = &self.nodes[index % self.nodes.len()];
+            let request = node.request(method.clone(), path, body.clone(), bytes_max);
+            let error = match request.await {
+                Ok(mut response) => {
+                    self.current.store(index, Ordering::Relaxed);
+                    // Some proxies echo the request, including its credentials (I10).
+                    if !response.status.is_success() {
+                        let text = String::from_utf8_lossy(&response.body).into_owned();
+                        response.body = self.redactor.redact(text).into();
+                    }
+                    return Ok(response);
+                }
+                Err(error) => error,
+            };
+            index = index.wrapping_add(1);
+            // A request that was never sent can safely go to the next node immediately.
+            if !error.is_connect() || index.wrapping_sub(first) >= self.nodes.len() {
+                self.current.store(index, Ordering::Relaxed);
+                return Err(node.transport_error(error));
+            }
+        }
+    }
+}
+
+impl ElasticsearchNode {
+    async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<(Bytes, &'static str)>,
+        bytes_max: usize,
+    ) -> Result<ElasticsearchResponse, reqwest::Error> {
+        let mut url = self.url.clone();
+        let (path, query) = path.split_once('?').unwrap_or((path, ""));
+        // The cluster may be served under a path prefix.
+        url.set_path(&format!("{}/{path}", self.url.path().trim_end_matches('/')));
+        url.set_query(Some(query).filter(|query| !query.is_empty()));
+        let mut request = self.client.request(method, url);
+        if let Some((body, kind)) = body {
+            request = request.header(CONTENT_TYPE, kind).body(body);
+        }
+        let mut response = request.send().await?;
+        let body = LimitedBody::read(&mut response, bytes_max).await?;
+        Ok(ElasticsearchResponse {
+            status: response.status(),
+            retry_after: retry_after(response.headers(), SystemTime::now()),
+            // A truncated body cannot be trusted, so discard it.
+            body: if body.truncated {
+                Bytes::new()
+            } else {
+                body.bytes
+            },
+            node: display_url(&self.url),
+        })
+    }
+
+    fn transport_error(&self, cause: reqwest::Error) -> ElasticsearchTransportError {
+        let node = display_url(&self.url);
+        let is_connection_reset = !cause.is_connect() && !cause.is_timeout();
+        let message = if cause.is_timeout() {
+            format!("the request to `{node}` timed out")
+        } else if cause.is_connect() {
+            format!("cannot connect to `{node}`{}", self.proxy_suffix)
+        } else {
+            format!("`{node}` closed the connection without responding")
+        };
+        let error = ConnectorError::new(
+            hermod_connectors_kit::connection::proxy::connect_error_kind(&cause),
+            message,
+        );
+        ElasticsearchTransportError {
+            error: error.with_source(describe_request_error(cause)),
+            is_connection_reset,
+            is_encrypted: self.url.scheme() == "https",
+        }
+    }
+}
+
+impl ElasticsearchResponse {
+    /// Returns the body if the status indicates success, and an error otherwise.
+    pub(super) fn into_body(self, operation: &str) -> Result<Bytes, ConnectorError> {
+        match classify_status(self.status) {
+            None => Ok(self.body),
+            Some(kind) => Err(self.status_error(kind, operation)),
+        }
+    }
+
+    fn status_error(&self, kind: ErrorKind, operation: &str) -> ConnectorError {
+        #[derive(Deserialize)]
+        struct ElasticsearchErrorBody {
+            error: ElasticsearchErrorCause,
+        }
+
+        let (node, status) = (&self.node, self.status);
+        let mut message = match status.as_u16() {
+            401 => format!("authentication with `{node}` failed"),
+            _ => format!("{operation}: `{node}` returned {status}"),
+        };
+        if let Ok(error_body) = serde_json::from_slice::<ElasticsearchErrorBody>(&self.body) {
+            message.push_str(": ");
+            message.push_str(&error_body.error.describe());
+        }
+        let error = ConnectorError::new(kind, message);
+        let error = match status.as_u16() {
+            401 => error.with_mend("check `username` and `password`, or `api_key`"),
+            300..=399 | 404 | 405 => {
+                error.with_mend("check that `url` points to Elasticsearch or OpenSearch")
+            }
+            _ => error,
+        };
+        match self.retry_after {
+            Some(wait) => error.with_retry_after(wait),
+            None => error,
+        }
+    }
+}

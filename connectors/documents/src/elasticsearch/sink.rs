@@ -1,0 +1,129 @@
+//! The `elasticsearch` sink: writes messages as documents.
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
+};
+
+use super::{
+    change::DocumentMapper,
+    client::ElasticsearchClient,
+    coalesce::CoalescedBatch,
+    config::{ElasticsearchOperation, ElasticsearchOptions},
+    inspect,
+    request::{BulkSender, ping},
+    scan::IndexScan,
+    unchanged,
+    version::DocumentVersioner,
+};
+
+/// Writes messages as documents to Elasticsearch or OpenSearch.
+///
+/// # Durability
+/// Confirms at level `durable`: the cluster syncs its translog before responding, unless the index
+/// sets `index.translog.durability: async`. The connection test warns about that setting.
+pub struct ElasticsearchSink {
+    client: ElasticsearchClient,
+    mapper: DocumentMapper,
+    sender: BulkSender,
+    versions: Option<DocumentVersioner>,
+}
+
+#[async_trait]
+impl Sink for ElasticsearchSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let base = self.versions.as_mut().map(|versions| versions.base(batch));
+        let mut coalesced = CoalescedBatch::new(&self.mapper, base, batch);
+        unchanged::fetch_and_merge(&self.client, &mut coalesced.changes, self.mapper.format)
+            .await?;
+        let sent = self
+            .sender
+            .send(&self.client, &self.mapper, &coalesced.changes)
+            .await?;
+        let outcomes = coalesced.outcomes(&sent);
+        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
+        Ok(if outcomes.iter().all(is_written) {
+            SinkWriteResult::All
+        } else {
+            SinkWriteResult::Each(outcomes)
+        })
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        // `write` returns only after every document has a result, so nothing is pending.
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl SinkConnector for ElasticsearchSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "elasticsearch",
+        title: "Elasticsearch, OpenSearch",
+        summary: "Writes documents to Elasticsearch or OpenSearch. An older change never overwrites a newer one.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Idempotent,
+        rereadable: false,
+        // A batch holds one change per document, so nothing within it can be reordered.
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> =
+        Some("OpenSearch 2.19; not tested against Elasticsearch itself");
+    type Config = ElasticsearchOptions;
+    const BATCH: Option<BatchSize> = Some(BatchSize::new(5000, 8 << 20));
+
+    async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let target = options.mapper().map_err(internal_error)?;
+        let has_versions = options.versions && !target.is_append_only();
+        Ok(Self {
+            client: ElasticsearchClient::new(&options)?,
+            sender: BulkSender::new(&options),
+            versions: has_versions.then(|| DocumentVersioner::new(&cx)),
+            mapper: target,
+        })
+    }
+
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let terms = SinkCapabilities::new();
+        if options.versions {
+            // No parallel lanes: versions count from the first message written, and a slower lane
+            // could start before that message.
+            terms
+        } else {
+            terms.in_lanes()
+        }
+    }
+
+    async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
+        ping(&ElasticsearchClient::new(options)?).await
+    }
+
+    fn repeats(options: &Self::Config) -> DeliveryGuarantee {
+        match options.operation {
+            ElasticsearchOperation::Index => DeliveryGuarantee::Idempotent,
+            // A data stream detects duplicate IDs only within its newest backing index.
+            ElasticsearchOperation::Create => DeliveryGuarantee::AtLeastOnce,
+        }
+    }
+
+    async fn scan(options: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
+        Ok(Some(Box::new(IndexScan::open(options).await?)))
+    }
+
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        inspect::check_target(options).await
+    }
+
+    async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        inspect::list_targets(&ElasticsearchClient::new(options)?).await
+    }
+}

@@ -1,0 +1,187 @@
+//! Classification of server errors, with remedies.
+
+use bson::{RawBsonRef, RawDocument};
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+/// Maximum length of the server's error message to keep.
+const MESSAGE_CHARS_MAX: usize = 500;
+
+/// An error returned by the server.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct MongodbServerError {
+    pub(crate) code: i32,
+    /// The code's symbolic name; empty if the server does not send one.
+    pub(crate) name: String,
+    pub(crate) message: String,
+    /// Whether the server labeled the error as retryable.
+    pub(crate) has_retryable_label: bool,
+}
+
+/// The reason a command did not return a usable response.
+#[derive(Debug)]
+pub(crate) enum MongodbCommandError {
+    /// The connection is unusable, and it is unknown whether the server ran the command.
+    Connection(ConnectorError),
+    /// The server returned an error.
+    Server(MongodbServerError),
+}
+
+impl MongodbCommandError {
+    /// Converts the error. `action` describes the operation that failed.
+    pub(crate) fn into_connector_error(self, action: &str) -> ConnectorError {
+        match self {
+            Self::Connection(error) => error,
+            Self::Server(server_error) => server_error.to_connector_error(action),
+        }
+    }
+}
+
+impl From<ConnectorError> for MongodbCommandError {
+    fn from(error: ConnectorError) -> Self {
+        Self::Connection(error)
+    }
+}
+
+impl MongodbServerError {
+    /// Parses the standard error fields of a document.
+    pub(crate) fn from_document(document: &RawDocument) -> Self {
+        let text = |name: &str| document.get_str(name).unwrap_or_default();
+        let message = text("errmsg");
+        let message = match message.char_indices().nth(MESSAGE_CHARS_MAX) {
+            Some((end, _)) => format!("{}…", &message[..end]),
+            None => message.to_owned(),
+        };
+        let labels = document.get_array("errorLabels").ok();
+        let mut labels = labels.into_iter().flatten().filter_map(Result::ok);
+        let is_transient = labels.any(|label| {
+            // Source: the MongoDB driver specifications "Retryable Writes" and "Change Streams".
+            let label = label.as_str().unwrap_or_default();
+            matches!(
+                label,
+                "RetryableWriteError"
+                    | "SystemOverloadedError"
+                    | "ResumableChangeStreamError"
+                    | "TransientTransactionError"
+            )
+        });
+        Self {
+            code: get_number(document, "code").unwrap_or_default() as i32,
+            name: text("codeName").to_owned(),
+            message,
+            has_retryable_label: is_transient,
+        }
+    }
+
+    /// Returns whether the error is a transient server condition, so that a retry may succeed later
+    /// or on another member.
+    ///
+    /// Source: MongoDB's `src/mongo/base/error_codes.yml`; the first two lines are the codes from
+    /// the "Retryable Writes" specification.
+    pub(crate) fn is_transient(&self) -> bool {
+        // FerretDB reports a violated unique index as an internal error.
+        let is_internal = self.code == 1 && !self.message.contains("constraint");
+        self.has_retryable_label
+            || is_internal
+            || matches!(
+                self.code,
+                6 | 7 | 89 | 91 | 189 | 262 | 9001 | 10107 | 11600 | 11602 | 13435 | 13436
+                    // The primary has changed or is about to.
+                    | 10058 | 133 | 150 | 234
+                    // Lock contention, timeouts and lack of disk space.
+                    | 24 | 46 | 50 | 112 | 202 | 225 | 246 | 14031
+                    // Sharded data is being migrated.
+                    | 63 | 13388 | 334 | 249 | 250 | 272 | 319 | 342 | 343 | 406 | 414
+                    // Unknown errors, killed operations, and lost connections between servers.
+                    | 8 | 11601 | 237 | 279 | 281 | 290 | 317 | 355 | 358 | 384 | 407
+                    // Write concerns, conflicting operations, and blocked writes.
+                    | 64 | 79 | 100 | 117 | 134 | 175 | 239 | 251 | 267 | 314 | 371 | 412 | 12586 | 12587
+                    // Overload and quotas; 16500 is the rate limit of Azure Cosmos DB.
+                    | 146 | 261 | 264 | 365 | 402 | 433 | 12501 | 16500
+            )
+    }
+
+    /// Converts the error. `action` describes the operation that failed.
+    pub(crate) fn to_connector_error(&self, action: &str) -> ConnectorError {
+        let (kind, remedy) = match self.code {
+            _ if self.is_transient() => (ErrorKind::Unavailable, ""),
+            18 | 391 => (
+                ErrorKind::Auth,
+                "check `user` and `password`, and that `auth_source` is the database in which \
+                 the user is defined",
+            ),
+            13 | 8000 => (
+                ErrorKind::Auth,
+                "grant the user the required role: db.grantRolesToUser(\"USER\", [{role: \
+                 \"readWrite\", db: \"DATABASE\"}])",
+            ),
+            59 | 115 | 238 => (
+                ErrorKind::Auth,
+                "the server does not support this command; use MongoDB 4.4 or newer",
+            ),
+            73 => (ErrorKind::Auth, "check `database` and `collection`"),
+            _ => (ErrorKind::Rejected, ""),
+        };
+        let error = ConnectorError::new(kind, format!("{action} failed: {self}"));
+        if remedy.is_empty() {
+            return error;
+        }
+        error.with_mend(remedy)
+    }
+}
+
+impl std::fmt::Display for MongodbServerError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self {
+            code,
+            name,
+            message,
+            ..
+        } = self;
+        let message = if message.is_empty() {
+            "no reason given"
+        } else {
+            message
+        };
+        if name.is_empty() {
+            return write!(f, "{message} (error {code})");
+        }
+        write!(f, "{message} (error {code}, {name})")
+    }
+}
+
+/// Returns a field as an integer, whichever numeric BSON type it has.
+pub(crate) fn get_number(document: &RawDocument, name: &str) -> Option<i64> {
+    match document.get(name).ok()?? {
+        RawBsonRef::Int32(number) => Some(number.into()),
+        RawBsonRef::Int64(number) => Some(number),
+        RawBsonRef::Double(number) => Some(number as i64),
+        RawBsonRef::Boolean(flag) => Some(flag.into()),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_data_errors_reject_a_document() {
+        let kind = |code| {
+            MongodbServerError {
+                code,
+                ..MongodbServerError::default()
+            }
+            .to_connector_error("writing")
+            .kind()
+        };
+        for code in [1, 24, 100, 112, 189, 365, 371, 433, 10107, 11601, 16500] {
+            assert_eq!(kind(code), ErrorKind::Unavailable, "{code}");
+        }
+        for code in [13, 18, 391] {
+            assert_eq!(kind(code), ErrorKind::Auth, "{code}");
+        }
+        for code in [2, 121, 11000] {
+            assert_eq!(kind(code), ErrorKind::Rejected, "{code}");
+        }
+    }
+}

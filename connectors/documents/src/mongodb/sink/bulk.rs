@@ -1,0 +1,307 @@
+//! Packs changes into as few bulk commands as possible. Every command is idempotent, because a
+//! write whose response is lost is sent again.
+
+use std::collections::{HashMap, VecDeque};
+
+use bson::{RawArrayBuf, RawDocument, RawDocumentBuf, raw::cstr, rawdoc};
+use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
+
+use super::{
+    change::{DocumentAction, MongodbChange},
+    fold::canonical_id,
+    unchanged::find_by_ids,
+};
+use crate::mongodb::{
+    client::{MongodbConnection, frame::DocumentSequence},
+    error::{MongodbCommandError, MongodbServerError, get_number},
+};
+
+/// Upper bound for the size of a message excluding its documents.
+const OVERHEAD_BYTES_MAX: usize = 16 << 10;
+
+/// Maximum number of IDs per lookup.
+const IDS_MAX: usize = 10_000;
+
+/// The error code for a unique index violation.
+const DUPLICATE_KEY: i32 = 11_000;
+
+/// The kind of bulk write command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum BulkWriteKind {
+    // Deletes go first, because they may free a unique value that another document needs.
+    Delete,
+    Replace,
+    Insert,
+}
+
+impl BulkWriteKind {
+    fn for_change(change: &MongodbChange<'_>, insert_only: bool) -> Self {
+        match change.action {
+            DocumentAction::Delete => Self::Delete,
+            DocumentAction::Put(_) if insert_only => Self::Insert,
+            DocumentAction::Put(_) => Self::Replace,
+        }
+    }
+
+    fn statement(self, change: &MongodbChange<'_>) -> RawDocumentBuf {
+        let filter = || rawdoc! {"_id": change.id.clone()};
+        match (self, &change.action) {
+            (Self::Insert, DocumentAction::Put(document)) => document.clone(),
+            (_, DocumentAction::Put(document)) => {
+                rawdoc! {"q": filter(), "u": document.clone(), "upsert": true}
+            }
+            (_, DocumentAction::Delete) => rawdoc! {"q": filter(), "limit": 1},
+        }
+    }
+}
+
+/// Changes of the same kind to one collection.
+struct MongodbBulkWrite<'a, 'm> {
+    connection: &'a mut MongodbConnection,
+    collection: &'a str,
+    kind: BulkWriteKind,
+    changes: &'a [MongodbChange<'m>],
+    /// Indices of the changes that remain to be written.
+    pending: VecDeque<usize>,
+    /// Indices of the changes that failed as part of a larger command.
+    failed: Vec<usize>,
+    outcomes: &'a mut [RecordOutcome],
+}
+
+/// Writes changes and returns the outcome of each.
+///
+/// # Errors
+/// Fails if the outcome of some changes is unknown; all of them can safely be written again.
+pub(crate) async fn write(
+    connection: &mut MongodbConnection,
+    changes: &[MongodbChange<'_>],
+    insert_only: bool,
+) -> Result<Vec<RecordOutcome>, ConnectorError> {
+    let mut outcomes = vec![RecordOutcome::Written; changes.len()];
+    let group = |index: &usize| {
+        let change = &changes[*index];
+        (
+            &change.collection,
+            BulkWriteKind::for_change(change, insert_only),
+        )
+    };
+    let mut order: Vec<usize> = (0..changes.len()).collect();
+    order.sort_by(|one, other| group(one).cmp(&group(other)));
+    for indices in order.chunk_by(|one, other| group(one) == group(other)) {
+        let (collection, operation) = group(&indices[0]);
+        let write = MongodbBulkWrite {
+            connection: &mut *connection,
+            collection,
+            kind: operation,
+            changes,
+            pending: indices.iter().copied().collect(),
+            failed: Vec::new(),
+            outcomes: &mut outcomes,
+        };
+        write.run().await?;
+    }
+    Ok(outcomes)
+}
+
+impl MongodbBulkWrite<'_, '_> {
+    async fn run(mut self) -> Result<(), ConnectorError> {
+        while !self.pending.is_empty() {
+            self.write_next().await?;
+        }
+        // Retry each failed change on its own, since a later write may have resolved the conflict.
+        // A change that fails alone is definitely at fault, whatever index the server reported for
+        // the larger command.
+        for index in std::mem::take(&mut self.failed) {
+            self.pending.push_back(index);
+            let (count, documents) = self.encode_next();
+            if count == 0 {
+                continue;
+            }
+            self.pending.clear();
+            if let Some((_, server_error)) = self.send(&documents).await? {
+                self.outcomes[index] = self.outcome(index, &server_error).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes as many changes as fit in one command, stopping at the first error.
+    async fn write_next(&mut self) -> Result<(), ConnectorError> {
+        let (count, documents) = self.encode_next();
+        if count == 0 {
+            return Ok(());
+        }
+        let Some((written, server_error)) = self.send(&documents).await? else {
+            self.pending.drain(..count);
+            return Ok(());
+        };
+        self.pending.drain(..written.min(count - 1));
+        if self.kind == BulkWriteKind::Insert && server_error.code == DUPLICATE_KEY {
+            // An earlier attempt may have inserted any of the remaining documents.
+            let existing = self.find_existing().await?;
+            let changes = self.changes;
+            let is_new = |index: &usize| {
+                !existing.contains_key(&canonical_id(changes[*index].id.as_raw_bson_ref()))
+            };
+            let first = self.pending.front().copied();
+            self.pending.retain(is_new);
+            if self.pending.front().copied() != first {
+                return Ok(());
+            }
+        }
+        self.failed.extend(self.pending.pop_front());
+        Ok(())
+    }
+
+    /// Returns which of the pending documents already exist, up to the limit for one query.
+    async fn find_existing(&mut self) -> Result<HashMap<Vec<u8>, RawDocumentBuf>, ConnectorError> {
+        let mut ids = RawArrayBuf::new();
+        for index in self.pending.iter().take(IDS_MAX) {
+            ids.push(self.changes[*index].id.clone());
+        }
+        find_by_ids(self.connection, self.collection, ids, rawdoc! {"_id": 1}).await
+    }
+
+    /// Encodes the next changes for one message and rejects oversized documents. Returns their
+    /// count and their bytes.
+    fn encode_next(&mut self) -> (usize, Vec<u8>) {
+        let server_info = &self.connection.server_info;
+        let capacity = server_info
+            .message_bytes_max
+            .saturating_sub(OVERHEAD_BYTES_MAX);
+        let (mut count, mut documents) = (0, Vec::new());
+        while let Some(&index) = self
+            .pending
+            .get(count)
+            .filter(|_| count < server_info.writes_max)
+        {
+            let change = &self.changes[index];
+            let length = match &change.action {
+                DocumentAction::Put(document) => document.as_bytes().len(),
+                DocumentAction::Delete => 0,
+            };
+            if length > server_info.document_bytes_max {
+                let limit = server_info.document_bytes_max;
+                self.outcomes[index] = RecordOutcome::Rejected {
+                    reason: format!(
+                        "the document is {length} bytes, but the server accepts at most {limit}"
+                    ),
+                };
+                self.pending.remove(count);
+                continue;
+            }
+            let document = self.kind.statement(change);
+            if count > 0 && documents.len() + document.as_bytes().len() > capacity {
+                break;
+            }
+            documents.extend_from_slice(document.as_bytes());
+            count += 1;
+        }
+        (count, documents)
+    }
+
+    /// Sends a command. Returns the first write error, if any, with the number of documents written
+    /// before it.
+    async fn send(
+        &mut self,
+        documents: &[u8],
+    ) -> Result<Option<(usize, MongodbServerError)>, ConnectorError> {
+        let collection = self.collection;
+        let action = format!("writing to `{collection}`");
+        let (mut command, name) = match self.kind {
+            BulkWriteKind::Delete => (rawdoc! {"delete": collection}, "deletes"),
+            BulkWriteKind::Replace => (rawdoc! {"update": collection}, "updates"),
+            BulkWriteKind::Insert => (rawdoc! {"insert": collection}, "documents"),
+        };
+        let limit = self.connection.timeout_ms();
+        command.append(cstr!("ordered"), true);
+        // Require an acknowledgment that survives a crash.
+        let concern = rawdoc! {"w": "majority", "j": true, "wtimeout": limit};
+        command.append(cstr!("writeConcern"), concern);
+        // Prevent a timed-out write from being applied later, when the document may have changed.
+        command.append(cstr!("maxTimeMS"), limit);
+        let sequence = DocumentSequence { name, documents };
+        let response = match self.connection.run_command(command, Some(sequence)).await {
+            Ok(response) => response,
+            Err(MongodbCommandError::Server(server_error)) => {
+                let error = server_error.to_connector_error(&action);
+                // One of the documents caused the whole command to be rejected.
+                if error.kind() == ErrorKind::Rejected {
+                    return Ok(Some((0, server_error)));
+                }
+                return Err(error);
+            }
+            Err(failure) => return Err(failure.into_connector_error(&action)),
+        };
+        if let Ok(concern) = response.get_document("writeConcernError") {
+            // The write was applied but could be lost with the primary; only a retry can confirm
+            // it.
+            let message = format!(
+                "{action}: the replica set did not acknowledge the write: {}",
+                MongodbServerError::from_document(concern)
+            );
+            return Err(ConnectorError::new(ErrorKind::Unavailable, message));
+        }
+        let errors = response.get_array("writeErrors").ok();
+        let mut errors = errors.into_iter().flatten().filter_map(Result::ok);
+        let first: Option<&RawDocument> = errors.find_map(bson::RawBsonRef::as_document);
+        Ok(first.map(|error| {
+            let written = get_number(error, "index").and_then(|index| usize::try_from(index).ok());
+            (
+                written.unwrap_or_default(),
+                MongodbServerError::from_document(error),
+            )
+        }))
+    }
+
+    /// Returns the outcome of a change that failed on its own.
+    async fn outcome(
+        &mut self,
+        index: usize,
+        server_error: &MongodbServerError,
+    ) -> Result<RecordOutcome, ConnectorError> {
+        let collection = self.collection;
+        if server_error.code == DUPLICATE_KEY {
+            self.pending.push_back(index);
+            let exists = !self.find_existing().await?.is_empty();
+            self.pending.clear();
+            if exists && self.kind == BulkWriteKind::Insert {
+                return Ok(RecordOutcome::Written);
+            }
+            if server_error.message.contains("index: _id_") {
+                // Another client has just created the document.
+                return Ok(retry(collection, server_error));
+            }
+            return Ok(RecordOutcome::Rejected {
+                reason: format!(
+                    "the document violates a unique index of `{collection}`: {server_error}"
+                ),
+            });
+        }
+        if server_error.is_transient() {
+            return Ok(retry(collection, server_error));
+        }
+        // Missing permissions affect every document.
+        if matches!(server_error.code, 13 | 18 | 391 | 8000) {
+            return Err(server_error.to_connector_error(&format!("writing to `{collection}`")));
+        }
+        let hint = match server_error.code {
+            // DocumentValidationFailure, ShardKeyNotFound.
+            121 => "; see the collection's `validator` for its requirements",
+            61 => {
+                "; the collection is sharded by a field other than `_id`, which this sink does not support"
+            }
+            _ => "",
+        };
+        Ok(RecordOutcome::Rejected {
+            reason: format!("`{collection}` rejected the document: {server_error}{hint}"),
+        })
+    }
+}
+
+fn retry(collection: &str, server_error: &MongodbServerError) -> RecordOutcome {
+    RecordOutcome::Retry {
+        reason: format!("`{collection}` temporarily cannot accept the document: {server_error}"),
+        after: None,
+    }
+}

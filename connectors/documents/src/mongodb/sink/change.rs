@@ -1,0 +1,255 @@
+//! Translates a message into a change to a document.
+
+use bson::{
+    Binary,
+    raw::{RawBson, RawDocumentBuf, cstr},
+    spec::BinarySubtype,
+};
+use hermod_connectors_kit::text::interpolation::{
+    MessageTextTemplate, TemplateMessageContext, key,
+};
+use hermod_sdk::{Message, Operation, OutputFormat, Payload, SinkRecord, Text};
+use serde_json::{Map, Value};
+
+use super::{
+    config::{MongodbDocumentLayout, MongodbIdType, MongodbOperation, MongodbSinkConfig},
+    name,
+};
+use crate::mongodb::value;
+
+/// The action to apply to a document.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum DocumentAction {
+    /// Writes the document, replacing an existing one unless the sink is insert-only.
+    Put(RawDocumentBuf),
+    Delete,
+}
+
+/// The change that a message makes to a document.
+#[derive(Clone, Debug)]
+pub(crate) struct MongodbChange<'a> {
+    pub(crate) collection: Text,
+    pub(crate) id: RawBson,
+    pub(crate) action: DocumentAction,
+    /// Unchanged fields whose values the message does not include.
+    pub(crate) unchanged: Vec<&'a str>,
+}
+
+/// The settings for mapping messages to documents.
+#[derive(Clone, Debug)]
+pub(crate) struct MongodbDocumentMapper {
+    pub(crate) collection: MessageTextTemplate,
+    id: Option<MessageTextTemplate>,
+    pub(crate) id_type: MongodbIdType,
+    operation: MongodbOperation,
+    document: MongodbDocumentLayout,
+    pub(crate) format: OutputFormat,
+    is_extended: bool,
+}
+
+impl MongodbDocumentMapper {
+    pub(crate) fn from_config(options: &MongodbSinkConfig) -> Result<Self, String> {
+        Ok(Self {
+            collection: name::parse(&options.collection)?,
+            id: options
+                .id
+                .as_deref()
+                .map(MessageTextTemplate::parse)
+                .transpose()?,
+            id_type: options.id_type,
+            operation: options.operation,
+            document: options.document,
+            format: options.format,
+            is_extended: options.extended_json,
+        })
+    }
+
+    pub(crate) fn is_insert_only(&self) -> bool {
+        self.operation == MongodbOperation::Insert
+    }
+
+    /// Returns whether messages that are not rows are stored under their message IDs.
+    pub(crate) fn uses_message_ids(&self) -> bool {
+        let is_text = matches!(self.id_type, MongodbIdType::Auto | MongodbIdType::Text);
+        is_text && self.id.is_none() && !self.is_insert_only()
+    }
+
+    /// Returns the change for a message, or the reason it is invalid. `stream` names the log stream
+    /// that assigned its sequence number.
+    pub(crate) fn change<'a>(
+        &self,
+        stream: &str,
+        record: &'a SinkRecord,
+    ) -> Result<MongodbChange<'a>, String> {
+        let message = &record.message;
+        let context = TemplateMessageContext::new(message, None);
+        let collection = name::render(&self.collection, &context)?;
+        let is_deletion = message.operation == Operation::Delete || message.payload.is_absent();
+        let is_delete = is_deletion && !self.is_insert_only();
+        if is_deletion && !is_delete && self.format == OutputFormat::Payload {
+            return Err(
+                "a delete has no document to insert; use `format: json` to record deletes as documents"
+                    .to_owned(),
+            );
+        }
+        let mut fields = match self.document {
+            MongodbDocumentLayout::Fields if !is_delete => self.fields(message)?,
+            _ => Map::new(),
+        };
+        let payload_id = fields.shift_remove("_id");
+        let id = self.id(stream, record, &context, payload_id)?;
+        let action = if is_delete {
+            DocumentAction::Delete
+        } else {
+            DocumentAction::Put(self.document(message, &id, &fields)?)
+        };
+        let is_complete =
+            is_delete || self.is_insert_only() || self.document == MongodbDocumentLayout::Text;
+        let row = message.row().filter(|_| !is_complete);
+        let unchanged = row.into_iter().flat_map(|row| {
+            let columns = row.shape().columns();
+            let at = row.unchanged().iter();
+            at.filter_map(|at| columns.get(usize::from(*at)).map(|column| &*column.name))
+        });
+        Ok(MongodbChange {
+            collection,
+            id,
+            action,
+            unchanged: unchanged.collect(),
+        })
+    }
+
+    /// Returns the fields of the document.
+    fn fields(&self, message: &Message) -> Result<Map<String, Value>, String> {
+        let mut payload = match self.format {
+            OutputFormat::Payload => message.payload.clone(),
+            OutputFormat::Json => Payload::from(self.format.body(message)),
+        };
+        let value = payload.value_mut().map_err(|error| error.to_string())?;
+        let Value::Object(fields) = std::mem::take(value) else {
+            return Err(
+                "the payload is not a JSON object, so it cannot be a document; set `document: text`"
+                    .to_owned(),
+            );
+        };
+        // The server allows such fields in an insert but not in a replacement. Source:
+        // "Dollar-Prefixed Field Names" in the MongoDB manual.
+        if let Some(name) = fields.keys().find(|name| name.starts_with('$')) {
+            return Err(format!(
+                "the field `{name}` starts with `$`, which is not allowed in a replacement \
+                 document; rename it, or set `format: json`"
+            ));
+        }
+        Ok(fields)
+    }
+
+    fn document(
+        &self,
+        message: &Message,
+        id: &RawBson,
+        fields: &Map<String, Value>,
+    ) -> Result<RawDocumentBuf, String> {
+        let mut document = RawDocumentBuf::new();
+        document.append(cstr!("_id"), id.clone());
+        if self.document == MongodbDocumentLayout::Text {
+            let bytes = self.format.body(message);
+            match std::str::from_utf8(&bytes) {
+                Ok(text) => document.append(cstr!("data"), text),
+                Err(_) => document.append(
+                    cstr!("data"),
+                    Binary {
+                        subtype: BinarySubtype::Generic,
+                        bytes: bytes.to_vec(),
+                    },
+                ),
+            }
+            return Ok(document);
+        }
+        let row = message
+            .row()
+            .filter(|_| self.format == OutputFormat::Payload);
+        let schema = row.map(|row| &**row.shape());
+        value::append_fields(&mut document, fields, schema, self.is_extended)?;
+        Ok(document)
+    }
+
+    /// Returns the document ID. `payload_id` is the payload's `_id` field.
+    fn id(
+        &self,
+        stream: &str,
+        record: &SinkRecord,
+        context: &TemplateMessageContext<'_>,
+        payload_id: Option<Value>,
+    ) -> Result<RawBson, String> {
+        let message = &record.message;
+        let text = if let Some(template) = &self.id {
+            template.render(context)?
+        } else if self.is_insert_only() {
+            if payload_id.is_some() {
+                return Err(
+                    "the payload has its own `_id`, but Hermod generates the IDs with \
+                     `operation: insert`; set `format: json`"
+                        .to_owned(),
+                );
+            }
+            // Include the message ID, because a log that was restored to an earlier state reuses
+            // sequence numbers for different messages.
+            let (number, id) = (record.seq, &message.id);
+            format!("{stream}/{number:020}/{id}").into()
+        } else if message.operation == Operation::Event {
+            match payload_id {
+                Some(Value::String(text)) => text.into(),
+                Some(value) if self.id_type == MongodbIdType::Auto => {
+                    return value::to_bson(&value, self.is_extended);
+                }
+                Some(value) => value.to_string().into(),
+                None if message.payload.is_absent() => {
+                    return Err(
+                        "the message has no payload; set `id: \"{key}\"` to delete the document with its key"
+                            .to_owned(),
+                    );
+                }
+                None => message.id.clone(),
+            }
+        } else {
+            match key(message)? {
+                Some(key) => {
+                    let row = message
+                        .row()
+                        .filter(|_| self.id_type == MongodbIdType::Auto);
+                    if let Some(row) = row {
+                        return value::id_from_key(&key, row.shape());
+                    }
+                    key
+                }
+                None if matches!(message.operation, Operation::Create | Operation::Snapshot) => {
+                    message.id.clone()
+                }
+                None => {
+                    return Err("the row has no key to identify its document; set `id`".to_owned());
+                }
+            }
+        };
+        self.parse_id(&text)
+    }
+
+    fn parse_id(&self, text: &str) -> Result<RawBson, String> {
+        if text.is_empty() {
+            return Err("the document ID for the message is empty".to_owned());
+        }
+        let typed = match self.id_type {
+            MongodbIdType::Auto | MongodbIdType::Text => return Ok(text.into()),
+            MongodbIdType::ObjectId => value::object_id(text).map(RawBson::ObjectId),
+            MongodbIdType::Number => text.parse::<i64>().ok().map(RawBson::Int64),
+        };
+        typed.ok_or_else(|| {
+            let expected = match self.id_type {
+                MongodbIdType::ObjectId => {
+                    "24 hexadecimal digits, as `id_type: object_id` requires"
+                }
+                _ => "an integer, as `id_type: number` requires",
+            };
+            format!("the ID `{text}` is not {expected}")
+        })
+    }
+}

@@ -1,0 +1,15 @@
+//! The `file` source and sink.
+
+mod sink;
+mod source;
+
+pub use hermod_formats::records::{
+    RecordFormat,
+    manner::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
+};
+pub use sink::{FileAppender, FileFormat, FileSink, FileSinkConfig, FileSinkSettings};
+pub use source::files_to_vet;
+pub use source::{
+    FileCheckpoints, FilePosition, FileSource, FileSourceConfig, LocalFilesConfig,
+    LocalFilesSource, OversizedRecordPolicy, ReadMode,
+};

@@ -1,0 +1,105 @@
+//! Recognizes files that were compressed after they were read, as log rotation does.
+
+use std::{fs::File, io};
+
+use crc32fast::Hasher;
+use hermod_formats::records::{
+    manner::{Compression, DetectedFormat},
+    sample::compression,
+};
+
+use super::{
+    checkpoints::{FileCheckpoint, ReadExtent},
+    identity::{HEAD_BYTES, SourceFileIdentity, bytes_at},
+    text::FileText,
+    window::FillOutcome,
+};
+
+/// Extensions that compression tools append to a file name.
+const EXTENSIONS: [&str; 4] = [".gz", ".zst", ".xz", ".bz2"];
+
+/// Returns the original name of a compressed file.
+pub(super) fn plain_name(name: &str) -> Option<&str> {
+    let mut names = EXTENSIONS
+        .iter()
+        .map(|extension| name.strip_suffix(extension));
+    names.find_map(|plain| plain.filter(|plain| !plain.is_empty()))
+}
+
+/// A CRC-32 and the number of bytes it covers.
+pub(super) type ContentChecksum = (u32, u64);
+
+/// Returns the checksum of the decompressed content, stopping once it exceeds `max_bytes` bytes.
+/// Returns `None` if the file is not compressed or is incomplete.
+pub(super) fn checksum(file: &File, max_bytes: u64) -> io::Result<Option<ContentChecksum>> {
+    let Some((mut text, _)) = open_decompressed(file)? else {
+        return Ok(None);
+    };
+    let (mut sum, mut length) = (Hasher::new(), 0);
+    while length <= max_bytes {
+        let unread = text.unread();
+        sum.update(unread);
+        length += unread.len() as u64;
+        text.consume(unread.len());
+        match text.fill() {
+            Ok(FillOutcome::More) => {}
+            Ok(_) if text.finish().is_err() => return Ok(None),
+            Ok(_) => break,
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => return Ok(None),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(Some((sum.finalize(), length)))
+}
+
+/// Maps a checkpoint to a compressed copy of its file. Returns `None` if the copy does not match
+/// what was read.
+pub(super) fn locate_checkpoint(
+    file: &File,
+    checkpoint: &FileCheckpoint,
+) -> io::Result<Option<FileCheckpoint>> {
+    let (Some(sum), Compression::None) = (checkpoint.sum, checkpoint.manner.compression) else {
+        return Ok(None);
+    };
+    let Some((mut text, compression)) = open_decompressed(file)? else {
+        return Ok(None);
+    };
+    let mut hasher = Hasher::new();
+    // The first bytes are enough to rule out most files.
+    let offset = checkpoint.at.offset;
+    for (end, expected) in [(offset.min(HEAD_BYTES), checkpoint.at.head), (offset, sum)] {
+        match text.advance(end, |text| hasher.update(text)) {
+            Ok(()) if hasher.clone().finalize() == expected => {}
+            Err(error) if error.kind() != io::ErrorKind::InvalidData => return Err(error),
+            _ => return Ok(None),
+        }
+    }
+    let mut dialect = checkpoint.manner;
+    dialect.compression = compression;
+    let extent = ReadExtent {
+        bytes: text.window.offset(),
+        sum: None,
+        stamp: SourceFileIdentity::from_file(file)?.stamp(),
+        manner: None,
+    };
+    let dialect = dialect.at(offset);
+    let relocated = FileCheckpoint::from_extent(&checkpoint.at.file, file, extent, dialect)?;
+    Ok(relocated.map(|mut relocated| {
+        relocated.at.series = checkpoint.at.series;
+        relocated.at.past = checkpoint.at.past.clone();
+        relocated.stamp = 0;
+        relocated
+    }))
+}
+
+/// Opens the decompressed content of a file from the start.
+fn open_decompressed(file: &File) -> io::Result<Option<(FileText, Compression)>> {
+    let compression = compression(&bytes_at(file, 0, 16)?);
+    if matches!(compression, Compression::None | Compression::Workbook) {
+        return Ok(None);
+    }
+    let mut dialect = DetectedFormat::default();
+    dialect.compression = compression;
+    let text = FileText::open(file.try_clone()?, &dialect, None)?;
+    Ok(Some((text, compression)))
+}

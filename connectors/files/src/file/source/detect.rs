@@ -1,0 +1,195 @@
+//! Format detection from the first bytes of a file.
+
+use std::{fs::File, io, path::Path, time::Duration};
+
+use hermod_connectors_kit::disk;
+use hermod_formats::records::{
+    manner::{Compression, DetectedFormat},
+    record::HOLE_BYTES_MIN,
+    sample::{
+        InputSample, RecordFormatError, SAMPLE_BYTES, compression, detect_format,
+        first_invalid_json_line,
+    },
+    unpack::StreamDecompressor,
+    workbook,
+};
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+use super::{
+    LocalFilesConfig, ReadMode,
+    identity::{SourceFileIdentity, bytes_at, now_ns},
+};
+
+/// Chunk size for skipping the leading zeros of a file.
+const HOLE_STEP_BYTES: u64 = 1 << 20;
+
+/// How long after its last modification an unreadable workbook is assumed to be still being
+/// written.
+const WORKBOOK_WRITE_GRACE: Duration = Duration::from_secs(10);
+
+/// Detects the format of a file. Returns `None` if there is too little data to decide and more may
+/// arrive.
+///
+/// # Errors
+/// Fails if the format is ambiguous; the error names the option that resolves it.
+pub(super) fn detect_file_format(
+    path: &Path,
+    file: &File,
+    config: &LocalFilesConfig,
+    is_complete: bool,
+) -> Result<Option<DetectedFormat>, ConnectorError> {
+    sample_and_detect(path, file, config, is_complete).map_err(|error| match error.kind() {
+        // One bad file must not block the others. It is retried until it is fixed or removed.
+        ErrorKind::Corrupt if config.pattern.is_some() && config.mode == ReadMode::Follow => {
+            ConnectorError::new(ErrorKind::Unavailable, error.report())
+        }
+        _ => error,
+    })
+}
+
+fn sample_and_detect(
+    path: &Path,
+    file: &File,
+    config: &LocalFilesConfig,
+    is_complete: bool,
+) -> Result<Option<DetectedFormat>, ConnectorError> {
+    let settings = config.format_settings();
+    let ends = is_complete || config.mode == ReadMode::Once;
+    let sample = match sample(file, config, ends) {
+        Ok(Some(sample)) => sample,
+        Ok(None) => return Ok(None),
+        Err(error) => return Err(read_error(path, error)),
+    };
+    let found = detect_format(&sample, &settings)
+        .map_err(|ambiguity| ambiguous_format_error(path, &ambiguity))?;
+    if let Some(dialect) = &found {
+        let found = dialect.findings(&settings, &sample).join(", ");
+        tracing::info!(file = %path.display(), found, "detected file format");
+        if let Some(line) = first_invalid_json_line(&sample, dialect, &settings) {
+            tracing::warn!(
+                file = %path.display(),
+                line,
+                "this line, and possibly others, is not valid JSON and is delivered unchanged; \
+                 use `format: csv` for tables or `format: raw` for plain lines"
+            );
+        }
+    }
+    if let Some(sheet) = sample
+        .sheet
+        .filter(|sheet| sheet.sheets > 1 && config.sheet.is_none())
+    {
+        tracing::warn!(
+            file = %path.display(),
+            sheet = sheet.name,
+            "reading only the first non-empty sheet; set `sheet` to read a different one"
+        );
+    }
+    Ok(found)
+}
+
+/// Describes the detected format of a file for users.
+pub(super) fn findings(
+    path: &Path,
+    config: &LocalFilesConfig,
+) -> Result<Vec<String>, ConnectorError> {
+    let settings = config.format_settings();
+    let file = disk::open(path).map_err(|source| disk::error("read", path, source))?;
+    let sample = sample(&file, config, true).map_err(|error| read_error(path, error))?;
+    let Some(sample) = sample.filter(|sample| !sample.bytes.is_empty()) else {
+        return Ok(vec!["the file is empty".to_owned()]);
+    };
+    let found = detect_format(&sample, &settings)
+        .map_err(|ambiguity| ambiguous_format_error(path, &ambiguity))?;
+    Ok(found.map_or_else(Vec::new, |dialect| {
+        let mut found = dialect.findings(&settings, &sample);
+        let other = first_invalid_json_line(&sample, &dialect, &settings);
+        if let Some(line) = other.filter(|_| dialect.begins_as_json(&sample)) {
+            found.push(format!("line {line} is not valid JSON (`format`)"));
+        }
+        found
+    }))
+}
+
+/// Converts a read error. Invalid data does not fix itself, so it stops the source.
+pub(super) fn read_error(path: &Path, error: io::Error) -> ConnectorError {
+    if error.kind() == io::ErrorKind::InvalidData {
+        let message = format!("`{}` {error}", path.display());
+        return ConnectorError::new(ErrorKind::Corrupt, message);
+    }
+    disk::error("read", path, error)
+}
+
+/// Converts an ambiguous detection result into an error.
+fn ambiguous_format_error(path: &Path, ambiguity: &RecordFormatError) -> ConnectorError {
+    let message = ambiguity.of(&format!("`{}`", path.display()));
+    ConnectorError::new(ErrorKind::Corrupt, message)
+}
+
+/// Reads and decompresses the first bytes of a file. Returns `None` if there are too few and more
+/// may arrive.
+fn sample(file: &File, config: &LocalFilesConfig, ends: bool) -> io::Result<Option<InputSample>> {
+    let Some(begin) = leading_hole_len(file)?.or_else(|| ends.then_some(0)) else {
+        return Ok(None);
+    };
+    let mut bytes = bytes_at(file, begin, SAMPLE_BYTES)?;
+    let is_whole = (bytes.len() as u64) < SAMPLE_BYTES;
+    let is_all = !is_whole || ends;
+    if bytes.len() < 4 && !is_all {
+        return Ok(None);
+    }
+    let compression = config.compression.unwrap_or_else(|| compression(&bytes));
+    if compression == Compression::Workbook {
+        return match workbook::read(file, config.sheet.as_deref()) {
+            Ok(mut sheet) => Ok(Some(InputSample {
+                bytes: std::mem::take(&mut sheet.text),
+                compression,
+                sheet: Some(sheet),
+                is_all: true,
+            })),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData && !ends => {
+                let since_ns = now_ns() - SourceFileIdentity::from_file(file)?.modified_ns;
+                let is_being_written = since_ns < WORKBOOK_WRITE_GRACE.as_nanos() as i128;
+                if is_being_written {
+                    Ok(None)
+                } else {
+                    Err(error)
+                }
+            }
+            Err(error) => Err(error),
+        };
+    }
+    let mut is_truncated = false;
+    if let Some(mut decompressor) = StreamDecompressor::new(compression)? {
+        let mut text = Vec::new();
+        let used = decompressor.unpack(&bytes, &mut text)?;
+        is_truncated = used < bytes.len();
+        bytes = text;
+    }
+    Ok(Some(InputSample {
+        bytes,
+        compression,
+        sheet: None,
+        is_all: is_all || is_truncated,
+    }))
+}
+
+/// Returns the number of leading zeros, or `None` if nothing follows them. A writer that keeps its
+/// offset after the file is truncated leaves such a hole.
+fn leading_hole_len(file: &File) -> io::Result<Option<u64>> {
+    let first = bytes_at(file, 0, HOLE_BYTES_MIN as u64)?;
+    // UTF-16 text may start with a zero byte.
+    if first.len() < HOLE_BYTES_MIN || first.iter().any(|&byte| byte != 0) {
+        return Ok(Some(0));
+    }
+    let mut skipped = 0;
+    loop {
+        let bytes = bytes_at(file, skipped, HOLE_STEP_BYTES)?;
+        if let Some(at) = bytes.iter().position(|&byte| byte != 0) {
+            return Ok(Some(skipped + at as u64));
+        }
+        if bytes.is_empty() {
+            return Ok(None);
+        }
+        skipped += bytes.len() as u64;
+    }
+}

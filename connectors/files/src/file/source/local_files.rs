@@ -1,0 +1,381 @@
+//! The `file` source as registered for workflows. It detects the format of each file before reading
+//! it.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::connection::offload::{BlockingState, blocking};
+use hermod_formats::records::{
+    RecordFormat,
+    manner::{Compression, JsonLayout, LineEnd, Quote},
+    told::{self, FormatNames, RecordOptions},
+};
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Lookup, LookupQuery, Position, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceConnector, SourceContext,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    FileCheckpoints, FileSourceConfig, OversizedRecordPolicy, ReadMode, detect,
+    discovery::SourceDirectory,
+    lookup::FileLookup,
+    reader::{BlockingFileReader, PollOutcome},
+};
+
+/// Configuration for the `file` source.
+///
+/// Compression, encoding, line endings and record layout are detected from the start of each file.
+/// Each has an option that overrides detection.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each bool is an independent configuration option"
+)]
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct LocalFilesConfig {
+    /// Path of the file on the node that runs the workflow, or of a directory if `pattern` is set.
+    #[schemars(length(min = 1), example = &"/var/log/shop/orders.ndjson")]
+    pub local_path: String,
+    /// Glob that selects the files to read in the directory: `*` matches any sequence of characters
+    /// and `?` matches one. Files discovered in the same scan are read in name order, and each is
+    /// read for as long as it grows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), example = &"orders-*.ndjson")]
+    pub pattern: Option<String>,
+    /// The record format.
+    #[serde(default)]
+    pub format: RecordFormat,
+    /// Whether the source stops at the end of the file or waits for more data.
+    #[serde(default)]
+    pub mode: ReadMode,
+    /// CSV: the field delimiter, a single character (`\t` for a tab) optionally followed by a
+    /// space. If unset, it is detected: a comma, semicolon, tab or `|`, or the character given by a
+    /// first line such as `sep=;`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 2), extend("x-group" = "CSV"))]
+    pub delimiter: Option<String>,
+    /// CSV: the quote character that encloses fields containing delimiters or line breaks. Detected
+    /// if unset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-group" = "CSV"))]
+    pub quote: Option<Quote>,
+    /// CSV: whether each file has a header row with column names.
+    #[serde(default = "super::default_has_header")]
+    #[schemars(extend("x-group" = "CSV"))]
+    pub has_header: bool,
+    /// CSV: the 1-based line number of the header row. Lines above it are skipped. Detected if
+    /// unset, allowing for titles and blank lines above the header.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1), extend("x-group" = "CSV"))]
+    pub header_line: Option<u32>,
+    /// CSV: column names for files without a header. Defaults to `column_1`, `column_2`, …
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(inner(length(min = 1)), extend("x-group" = "CSV"))]
+    pub columns: Vec<String>,
+    /// CSV: whether an empty field is read as null. A quoted empty field is still read as an empty
+    /// string.
+    #[serde(default)]
+    #[schemars(extend("x-group" = "CSV"))]
+    pub null_if_empty: bool,
+    /// CSV: whether to strip the leading apostrophe that the `file` sink adds to stop spreadsheets
+    /// from evaluating text such as `=1+1`. Disabled for sources that were saved without this
+    /// option.
+    #[serde(default)]
+    #[schemars(extend("x-group" = "CSV", "x-new" = true))]
+    pub guarded_formulas: bool,
+    /// CSV: whether numbers use a decimal comma (`1.234,56`). Detected if unset. Field values are
+    /// not changed; the setting is recorded in the message metadata (`decimal_comma`), and
+    /// conditions use it in comparisons.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-group" = "CSV"))]
+    pub decimal_comma: Option<bool>,
+    /// Workbooks: the name of the sheet to read. Defaults to the first non-empty sheet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-group" = "CSV"))]
+    pub sheet: Option<String>,
+    /// NDJSON: how JSON values are laid out in the file. Detected if unset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub json_layout: Option<JsonLayout>,
+    /// The compression format. Detected from the first bytes if unset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub compression: Option<Compression>,
+    /// The text encoding, as a WHATWG label: `utf-8`, `utf-16le`, `windows-1252`, `shift_jis`, … If
+    /// unset, UTF-8, UTF-16 and Windows-1252 are detected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
+    pub encoding: Option<String>,
+    /// The line terminator. Detected if unset.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub line_end: Option<LineEnd>,
+    /// NDJSON and CSV: dotted path of the field to use as the ordering key. A record without this
+    /// field has no key and is ordered relative to the whole stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-advanced" = true))]
+    pub key_field: Option<String>,
+    /// Maximum size of a record.
+    #[serde(default = "super::default_line_bytes_max")]
+    #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
+    pub line_bytes_max: usize,
+    /// How to handle a record that exceeds the maximum size.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub oversized: OversizedRecordPolicy,
+    /// Maximum interval between polls of an idle file. Polling is more frequent right after new
+    /// records arrive.
+    #[serde(default = "super::default_poll_interval_ms")]
+    #[schemars(range(min = 1, max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
+    pub poll_interval_ms: u64,
+    /// How long a rotated file must be idle before the source moves on to its replacement.
+    /// Applications may keep writing to the old file briefly after a rotation.
+    #[serde(default = "super::default_rotate_wait_ms")]
+    #[schemars(range(max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
+    pub rotate_wait_ms: u64,
+    /// Disables format detection, so that files are read exactly as configured.
+    #[serde(skip)]
+    pub(super) as_told: bool,
+}
+
+impl LocalFilesConfig {
+    /// Creates a configuration for `local_path` with default values for all other options.
+    pub fn new(local_path: impl Into<String>) -> Self {
+        Self {
+            as_told: false,
+            delimiter: None,
+            ..FileSourceConfig::new(local_path).into()
+        }
+    }
+
+    /// Returns the format settings that the configuration specifies explicitly.
+    pub(super) fn format_settings(&self) -> RecordOptions {
+        RecordOptions {
+            format: self.format,
+            separator: self.delimiter.as_deref().and_then(told::separator),
+            quote: self.quote,
+            has_header: self.has_header,
+            header_line: self.header_line,
+            columns: self.columns.clone(),
+            null_if_empty: self.null_if_empty,
+            guarded_formulas: self.guarded_formulas,
+            decimal_comma: self.decimal_comma,
+            json_layout: self.json_layout,
+            encoding: self.encoding.as_deref().and_then(told::encoding),
+            line_end: self.line_end,
+            is_all: self.as_told,
+            names: FormatNames {
+                json: "ndjson",
+                raw: "raw",
+            },
+        }
+    }
+
+    fn check_csv(&self, problems: &mut ConfigProblems) {
+        if let Some(delimiter) = &self.delimiter {
+            told::check_separator(delimiter, problems);
+        }
+        let is_csv = self.format == RecordFormat::Csv;
+        if !self.columns.is_empty() && (self.has_header || !is_csv) {
+            problems.add(
+                "/columns",
+                "only applies with `format: csv` and `has_header: false`",
+            );
+        }
+        told::check_columns(&self.columns, problems);
+        if self.header_line.is_some() && !self.has_header {
+            problems.add("/header_line", "has no effect with `has_header: false`");
+        }
+    }
+}
+
+impl From<FileSourceConfig> for LocalFilesConfig {
+    /// Disables format detection, so that files are read exactly as configured.
+    fn from(config: FileSourceConfig) -> Self {
+        Self {
+            local_path: config.local_path,
+            pattern: config.pattern,
+            format: config.format,
+            mode: config.mode,
+            delimiter: Some(config.delimiter),
+            quote: None,
+            has_header: config.has_header,
+            header_line: None,
+            columns: config.columns,
+            null_if_empty: config.null_if_empty,
+            guarded_formulas: false,
+            decimal_comma: None,
+            sheet: None,
+            json_layout: None,
+            compression: None,
+            encoding: None,
+            line_end: None,
+            key_field: config.key_field,
+            line_bytes_max: config.line_bytes_max,
+            oversized: config.oversized,
+            poll_interval_ms: config.poll_interval_ms,
+            rotate_wait_ms: config.rotate_wait_ms,
+            as_told: true,
+        }
+    }
+}
+
+impl ConnectorConfig for LocalFilesConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        if self.local_path.contains('\0') {
+            problems.add("/local_path", "is not a valid file path");
+        }
+        if self.pattern.is_none() && self.local_path.ends_with('/') {
+            problems.add(
+                "/local_path",
+                "is a directory; set `pattern` to select the files to read",
+            );
+        }
+        if self.pattern.as_ref().is_some_and(|text| text.contains('/')) {
+            problems.add(
+                "/pattern",
+                "must not contain `/`; it matches file names in a single directory",
+            );
+        }
+        self.check_csv(problems);
+        if self.key_field.is_some() && self.format == RecordFormat::Raw {
+            problems.add("/key_field", "has no effect with `format: raw`");
+        }
+        if let Some(name) = &self.encoding {
+            told::check_encoding(name, problems);
+        }
+    }
+
+    fn example() -> Value {
+        json!({"local_path": "/var/log/shop/orders.ndjson", "format": "ndjson", "mode": "follow"})
+    }
+}
+
+/// Minimum interval between polls of an idle file.
+const POLL_INTERVAL_MIN: Duration = Duration::from_millis(5);
+
+/// Reads records from a file, or from all files that match a pattern, detecting the format of each.
+///
+/// A message ID is derived from the file's identity and the record's offset and content, so it is
+/// stable across rereads. `table` is the file name. Records from one file are emitted in order.
+///
+/// After a rename or copy-truncate rotation, the old file is read to its end before its successor.
+/// A rewritten file is read from the start; a file restored from a copy resumes at the previous
+/// offset. A warning is logged if a file is truncated, or removed before it was fully read. One
+/// case cannot be detected: a file that was truncated and rewritten with exactly the bytes already
+/// read from it.
+pub struct LocalFilesSource {
+    reader: BlockingState<BlockingFileReader, Result<PollOutcome, ConnectorError>>,
+    wait: Duration,
+    wait_max: Duration,
+    // Whether every message needs a position, or only the last one of each read.
+    position_per_message: bool,
+}
+
+#[async_trait]
+impl Source for LocalFilesSource {
+    /// # Cancel safety
+    /// If the future is dropped during a poll of the files, the next call resumes that poll.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        loop {
+            let each = self.position_per_message;
+            let step = self
+                .reader
+                .resume_or(move |reader| reader.next(limit, each));
+            match step.await?? {
+                PollOutcome::Batch(batch) => {
+                    self.wait = POLL_INTERVAL_MIN.min(self.wait_max);
+                    return Ok(ReadOutcome::Batch(batch));
+                }
+                PollOutcome::End => return Ok(ReadOutcome::End),
+                PollOutcome::Wait => {
+                    tokio::time::sleep(self.wait).await;
+                    self.wait = (self.wait * 2).min(self.wait_max);
+                }
+            }
+        }
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        self.position_per_message = each;
+    }
+
+    async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl SourceConnector for LocalFilesSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "file",
+        title: "File",
+        summary: "Reads CSV, JSON, workbooks or plain lines from local files, either once or following \
+         them as they grow and rotate.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Node,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: true,
+        partial: false,
+    };
+    type Config = LocalFilesConfig;
+    type At = FileCheckpoints;
+
+    fn lookup(
+        config: &Self::Config,
+        question: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        Ok(Arc::new(FileLookup::new(config, question)?))
+    }
+
+    async fn open(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        let position = match position {
+            Some(position) => Some(position.decode::<FileCheckpoints>()?),
+            None => None,
+        };
+        let wait_max = Duration::from_millis(config.poll_interval_ms.max(1));
+        Ok(Self {
+            reader: BlockingState::new(BlockingFileReader::new(config, position, cx.generation)),
+            wait: POLL_INTERVAL_MIN.min(wait_max),
+            wait_max,
+            position_per_message: true,
+        })
+    }
+
+    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        let (directory, mode) = (SourceDirectory::new(config), config.mode);
+        blocking(move || directory.probe(mode)).await?
+    }
+
+    async fn findings(config: &Self::Config) -> Result<Vec<String>, ConnectorError> {
+        let config = config.clone();
+        blocking(move || findings(&config)).await?
+    }
+}
+
+/// Maximum number of matching files that a connection test inspects.
+const INSPECTED_FILES_MAX: usize = 10;
+
+/// Describes the detected format of the first few existing files.
+fn findings(config: &LocalFilesConfig) -> Result<Vec<String>, ConnectorError> {
+    let paths = SourceDirectory::new(config).paths()?;
+    let inspected = paths.iter().take(INSPECTED_FILES_MAX);
+    let finding = |path: &PathBuf| {
+        let description = detect::findings(path, config)?.join(", ");
+        Ok(format!("`{}`: {description}", path.display()))
+    };
+    inspected.map(finding).collect()
+}

@@ -1,0 +1,209 @@
+//! Settings and behavior shared by all object storage services.
+
+mod azure_blob;
+mod gcs;
+mod s3;
+
+use std::{sync::Arc, time::Duration};
+
+use hermod_connectors_kit::connection::{
+    access::{TlsSettings, check_transport},
+    proxy::ProxySettings,
+    tls::{DisabledTlsVersions, ServerTrust, build_client_config},
+    web::{HttpClientOptions, display_url},
+};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
+use object_store::{BackoffConfig, ObjectStore, RetryConfig};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::Value;
+use url::Url;
+
+use super::{
+    client::ObjectBucket,
+    transport::{InvalidObjectNames, ObjectStoreClientFactory},
+};
+
+pub use self::{azure_blob::AzureBlob, gcs::Gcs, s3::S3};
+
+/// Retry policy of the client library. Once it is exhausted, the engine reports the error, backs
+/// off and keeps retrying.
+const RETRIES: RetryConfig = RetryConfig {
+    backoff: BackoffConfig {
+        init_backoff: Duration::from_millis(100),
+        max_backoff: Duration::from_secs(3),
+        base: 2.0,
+    },
+    max_retries: 4,
+    retry_timeout: Duration::from_mins(1),
+};
+
+/// The location of a bucket on a storage service, and the credentials for it.
+pub trait ObjectService:
+    Clone + Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static
+{
+    /// The connector type, as used in workflow definitions.
+    const KIND: &'static str;
+    /// The display name.
+    const TITLE: &'static str;
+    /// A one-sentence summary of the sink.
+    const SINK: &'static str;
+    /// A one-sentence summary of the source.
+    const SOURCE: &'static str;
+    /// What the connector was tested against.
+    const VERIFIED: &'static str;
+
+    /// Validates the configuration.
+    fn check(&self, problems: &mut ConfigProblems);
+
+    /// Creates the bucket client without connecting.
+    fn open(&self, road: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError>;
+
+    /// Returns a valid example configuration.
+    fn example() -> Value;
+}
+
+/// Network settings for connecting to the service.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+#[schemars(rename = "Road")]
+pub struct ObjectTransportConfig {
+    /// The timeout for a request, including reading the whole response, in milliseconds.
+    #[serde(default = "default_timeout_ms")]
+    #[schemars(range(min = 1, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub timeout_ms: u64,
+    /// The timeout for connecting, including the TLS handshake, in milliseconds.
+    #[serde(default = "default_connect_timeout_ms")]
+    #[schemars(range(min = 1, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub connect_timeout_ms: u64,
+    /// TLS settings, for when the system trust store is not sufficient.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub tls: Option<TlsSettings>,
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub proxy: Option<ProxySettings>,
+}
+
+fn default_timeout_ms() -> u64 {
+    60_000
+}
+
+fn default_connect_timeout_ms() -> u64 {
+    10_000
+}
+
+impl Default for ObjectTransportConfig {
+    fn default() -> Self {
+        Self {
+            timeout_ms: default_timeout_ms(),
+            connect_timeout_ms: default_connect_timeout_ms(),
+            tls: None,
+            proxy: None,
+        }
+    }
+}
+
+/// Builds the client for a service.
+type ObjectStoreFactory =
+    Box<dyn FnOnce(ObjectStoreClientFactory) -> object_store::Result<Arc<dyn ObjectStore>>>;
+
+impl ObjectTransportConfig {
+    /// Validates the settings.
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+    }
+
+    /// Creates a bucket client without connecting.
+    fn open_bucket(
+        &self,
+        title: &str,
+        address: &str,
+        open: ObjectStoreFactory,
+    ) -> Result<ObjectBucket, ConnectorError> {
+        let invalid = |message| ConnectorError::new(ErrorKind::Invalid, message);
+        let url = parse_endpoint(address).map_err(invalid)?;
+        let client = self.client(&url, self.proxy.as_ref())?;
+        let direct = self.client(&url, None)?;
+        let invalid_names = InvalidObjectNames::default();
+        let connector = ObjectStoreClientFactory {
+            client,
+            direct,
+            invalid_names: invalid_names.clone(),
+        };
+        let store = open(connector).map_err(|error| {
+            // The library's message names the missing setting and contains no secrets.
+            invalid(format!("cannot create a client for {title}: {error}"))
+        })?;
+        Ok(ObjectBucket::new(
+            store,
+            format!("{title} at `{}`", display_url(&url)),
+            invalid_names,
+        ))
+    }
+
+    fn client(
+        &self,
+        url: &Url,
+        proxy: Option<&ProxySettings>,
+    ) -> Result<reqwest::Client, ConnectorError> {
+        let tls = self.tls.as_ref();
+        // Even without TLS, the client would load the system certificates and fail if there are
+        // none.
+        let trust = match url.scheme() {
+            "https" => tls.map_or(ServerTrust::Platform, TlsSettings::trust),
+            _ => ServerTrust::RejectAll,
+        };
+        let identity = tls.and_then(TlsSettings::identity);
+        let settings = HttpClientOptions {
+            tls: build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())?,
+            proxy: proxy.map(ProxySettings::open).transpose()?,
+            timeout: Some(Duration::from_millis(self.timeout_ms)),
+            connect_timeout: Duration::from_millis(self.connect_timeout_ms),
+        };
+        settings.client(url, http::HeaderMap::new())
+    }
+}
+
+/// Parses and validates an endpoint URL.
+fn parse_endpoint(text: &str) -> Result<Url, String> {
+    let url = Url::parse(text)
+        .map_err(|_| format!("invalid URL `{text}`; use `https://host` or `http://host:9000`"))?;
+    if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none_or(str::is_empty) {
+        return Err(format!("`{text}` is not an HTTP or HTTPS URL"));
+    }
+    // I10: the URL appears in errors and logs, so it must not contain credentials.
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err(
+            "must not contain a user or password; use the credential options instead".to_owned(),
+        );
+    }
+    Ok(url)
+}
+
+/// Rejects static credentials that are set together with `instance_credentials`.
+fn check_keys(
+    uses_instance_credentials: bool,
+    keys: &[(&str, bool)],
+    problems: &mut ConfigProblems,
+) {
+    for (name, is_given) in keys {
+        if uses_instance_credentials && *is_given {
+            let message = "conflicts with `instance_credentials`; set only one of them";
+            problems.add(format!("/{name}"), message);
+        }
+    }
+}
+
+fn check_endpoint(pointer: &str, address: Option<&String>, problems: &mut ConfigProblems) {
+    if let Some(Err(message)) = address.map(|address| parse_endpoint(address)) {
+        problems.add(pointer, message);
+    }
+}
+
+fn resolve_secret(secret: Option<&Secret>) -> Result<String, ConnectorError> {
+    let text = secret.map(Secret::resolve).transpose()?;
+    Ok(text.unwrap_or_default().trim().to_owned())
+}

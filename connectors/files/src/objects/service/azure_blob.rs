@@ -1,0 +1,112 @@
+//! Azure Blob Storage.
+
+use std::sync::Arc;
+
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
+use object_store::{ObjectStore, azure::MicrosoftAzureBuilder};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys, resolve_secret,
+};
+use crate::objects::client::ObjectBucket;
+
+/// An Azure Blob Storage container.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct AzureBlob {
+    /// The name of the storage account.
+    #[schemars(length(min = 1), example = &"shopevents")]
+    pub account: String,
+    /// The name of the container.
+    #[schemars(length(min = 1), example = &"orders")]
+    pub container: String,
+    /// The account key. If neither a key nor a token is set, requests are unsigned, which works for
+    /// public containers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access_key: Option<Secret>,
+    /// A shared access signature (SAS) token, as an alternative to the account key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sas_token: Option<Secret>,
+    /// Whether to authenticate with the managed identity of the host that Hermod runs on.
+    #[serde(default)]
+    pub instance_credentials: bool,
+    /// The Blob service endpoint. Defaults to the account's standard Azure endpoint.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub endpoint: Option<String>,
+}
+
+impl AzureBlob {
+    /// Creates a default configuration for a container.
+    pub fn new(account: impl Into<String>, container: impl Into<String>) -> Self {
+        Self {
+            account: account.into(),
+            container: container.into(),
+            access_key: None,
+            sas_token: None,
+            instance_credentials: false,
+            endpoint: None,
+        }
+    }
+}
+
+impl ObjectService for AzureBlob {
+    const KIND: &'static str = "azure_blob";
+    const TITLE: &'static str = "Azure Blob Storage";
+    const SINK: &'static str = "Writes messages as blobs to Azure Storage: NDJSON, CSV or Parquet.";
+    const SOURCE: &'static str =
+        "Reads CSV, JSON, spreadsheets, text lines or Parquet from blobs in Azure Storage.";
+    const VERIFIED: &'static str = "a mock server (not tested against Azure)";
+
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
+        let keys = [
+            ("access_key", self.access_key.is_some()),
+            ("sas_token", self.sas_token.is_some()),
+        ];
+        check_keys(self.instance_credentials, &keys, problems);
+        if self.access_key.is_some() && self.sas_token.is_some() {
+            let message = "conflicts with `access_key`; set only one of them";
+            problems.add("/sas_token", message);
+        }
+    }
+
+    fn open(&self, transport: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError> {
+        let address = match &self.endpoint {
+            Some(endpoint) => endpoint.clone(),
+            None => format!("https://{}.blob.core.windows.net", self.account),
+        };
+        let mut builder = MicrosoftAzureBuilder::new()
+            .with_account(&self.account)
+            .with_container_name(&self.container)
+            .with_endpoint(address.clone())
+            .with_retry(RETRIES);
+        if self.sas_token.is_some() {
+            let token = resolve_secret(self.sas_token.as_ref())?;
+            let pairs = url::form_urlencoded::parse(token.trim_start_matches('?').as_bytes());
+            builder = builder.with_sas_authorization(pairs.into_owned().collect::<Vec<_>>());
+        } else if self.access_key.is_some() {
+            builder = builder.with_access_key(resolve_secret(self.access_key.as_ref())?);
+        } else if self.instance_credentials {
+            builder = builder.with_credential_type("managed_identity");
+        } else {
+            builder = builder.with_skip_signature(true);
+        }
+        let open = |connector| {
+            let store = builder.with_http_connector(connector).build()?;
+            Ok(Arc::new(store) as Arc<dyn ObjectStore>)
+        };
+        transport.open_bucket(
+            &format!("container `{}`", self.container),
+            &address,
+            Box::new(open),
+        )
+    }
+
+    fn example() -> Value {
+        json!({"account": "shopevents", "container": "orders", "access_key": "${env:AZURE_STORAGE_KEY}"})
+    }
+}

@@ -1,0 +1,100 @@
+//! Google Cloud Storage.
+
+use std::sync::Arc;
+
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
+use object_store::{
+    ObjectStore, StaticCredentialProvider,
+    gcp::{GcpCredential, GoogleCloudStorageBuilder},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys, resolve_secret,
+};
+use crate::objects::client::ObjectBucket;
+
+/// A Google Cloud Storage bucket.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Gcs {
+    /// The name of the bucket.
+    #[schemars(length(min = 1), example = &"shop-events")]
+    pub bucket: String,
+    /// The service account key, as the JSON document issued by Google. If unset, requests are
+    /// unsigned, which works for public buckets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credentials_json: Option<Secret>,
+    /// Whether to authenticate as the service account of the host or pod that Hermod runs on, or as
+    /// the user logged in there.
+    #[serde(default)]
+    pub instance_credentials: bool,
+    /// The endpoint of a GCS-compatible service.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub endpoint: Option<String>,
+}
+
+impl Gcs {
+    /// Creates a default configuration for a bucket.
+    pub fn new(bucket: impl Into<String>) -> Self {
+        Self {
+            bucket: bucket.into(),
+            credentials_json: None,
+            instance_credentials: false,
+            endpoint: None,
+        }
+    }
+}
+
+impl ObjectService for Gcs {
+    const KIND: &'static str = "gcs";
+    const TITLE: &'static str = "Google Cloud Storage";
+    const SINK: &'static str =
+        "Writes messages as objects to Google Cloud Storage: NDJSON, CSV or Parquet.";
+    const SOURCE: &'static str = "Reads CSV, JSON, spreadsheets, text lines or Parquet from objects in Google Cloud Storage.";
+    const VERIFIED: &'static str = "a mock server (not tested against Google Cloud)";
+
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
+        let keys = [("credentials_json", self.credentials_json.is_some())];
+        check_keys(self.instance_credentials, &keys, problems);
+    }
+
+    fn open(&self, transport: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError> {
+        let address = self.endpoint.as_deref();
+        let address = address.unwrap_or("https://storage.googleapis.com");
+        let mut builder = GoogleCloudStorageBuilder::new()
+            .with_bucket_name(&self.bucket)
+            .with_base_url(address)
+            .with_retry(RETRIES);
+        if self.credentials_json.is_some() {
+            let key = resolve_secret(self.credentials_json.as_ref())?;
+            builder = builder.with_service_account_key(key);
+        } else if !self.instance_credentials {
+            // Without explicit credentials, the library would fall back to those of the logged-in
+            // user.
+            let anonymous = StaticCredentialProvider::new(GcpCredential {
+                bearer: String::new(),
+            });
+            builder = builder
+                .with_credentials(Arc::new(anonymous))
+                .with_skip_signature(true);
+        }
+        let open = |connector| {
+            let store = builder.with_http_connector(connector).build()?;
+            Ok(Arc::new(store) as Arc<dyn ObjectStore>)
+        };
+        transport.open_bucket(
+            &format!("bucket `{}`", self.bucket),
+            address,
+            Box::new(open),
+        )
+    }
+
+    fn example() -> Value {
+        json!({"bucket": "shop-events", "credentials_json": "${file:/etc/hermod/google.json}"})
+    }
+}

@@ -1,0 +1,180 @@
+//! Amazon S3 and S3-compatible services.
+
+use std::sync::Arc;
+
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
+use object_store::{
+    ObjectStore,
+    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    ObjectService, ObjectTransportConfig, RETRIES, check_endpoint, check_keys, resolve_secret,
+};
+use crate::objects::client::ObjectBucket;
+
+/// A bucket in Amazon S3 or an S3-compatible service.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct S3 {
+    /// The name of the bucket.
+    #[schemars(length(min = 1), example = &"shop-events")]
+    pub bucket: String,
+    /// The region of the bucket. Most S3-compatible services accept any value.
+    #[serde(default = "default_region")]
+    #[schemars(length(min = 1), example = &"eu-central-1")]
+    pub region: String,
+    /// The access key ID. If unset, requests are unsigned, which works for public buckets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access_key: Option<String>,
+    /// The secret access key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_key: Option<Secret>,
+    /// The session token, for temporary credentials.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("x-advanced" = true))]
+    pub session_token: Option<Secret>,
+    /// Whether to use the IAM role of the instance, container or pod that Hermod runs on, obtained
+    /// from the metadata service.
+    #[serde(default)]
+    pub instance_credentials: bool,
+    /// The endpoint of an S3-compatible service, such as MinIO. Defaults to the AWS endpoint for
+    /// the region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(example = &"http://minio.example.com:9000")]
+    pub endpoint: Option<String>,
+    /// Whether to use path-style URLs. Some services require the bucket name in the host name
+    /// instead.
+    #[serde(default = "default_true")]
+    #[schemars(extend("x-advanced" = true))]
+    pub path_style: bool,
+}
+
+fn default_region() -> String {
+    "us-east-1".to_owned()
+}
+
+fn default_true() -> bool {
+    true
+}
+
+impl S3 {
+    /// Creates a default configuration for a bucket.
+    pub fn new(bucket: impl Into<String>) -> Self {
+        Self {
+            bucket: bucket.into(),
+            region: default_region(),
+            access_key: None,
+            secret_key: None,
+            session_token: None,
+            instance_credentials: false,
+            endpoint: None,
+            path_style: true,
+        }
+    }
+}
+
+/// Environment variables through which AWS assigns a role to a container or pod.
+const ROLE_ENV_VARS: [(&str, AmazonS3ConfigKey); 6] = [
+    (
+        "AWS_WEB_IDENTITY_TOKEN_FILE",
+        AmazonS3ConfigKey::WebIdentityTokenFile,
+    ),
+    ("AWS_ROLE_ARN", AmazonS3ConfigKey::RoleArn),
+    ("AWS_ROLE_SESSION_NAME", AmazonS3ConfigKey::RoleSessionName),
+    (
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+        AmazonS3ConfigKey::ContainerCredentialsRelativeUri,
+    ),
+    (
+        "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+        AmazonS3ConfigKey::ContainerCredentialsFullUri,
+    ),
+    (
+        "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
+        AmazonS3ConfigKey::ContainerAuthorizationTokenFile,
+    ),
+];
+
+impl S3 {
+    /// Returns the endpoint URL, with the bucket name in the host unless path-style URLs are used.
+    fn endpoint_url(&self) -> String {
+        let endpoint = self.endpoint.clone();
+        let endpoint =
+            endpoint.unwrap_or_else(|| format!("https://s3.{}.amazonaws.com", self.region));
+        match endpoint.split_once("://") {
+            Some((scheme, host)) if !self.path_style => {
+                format!("{scheme}://{}.{host}", self.bucket)
+            }
+            _ => endpoint,
+        }
+    }
+}
+
+impl ObjectService for S3 {
+    const KIND: &'static str = "s3";
+    const TITLE: &'static str = "Amazon S3, MinIO and compatible services";
+    const SINK: &'static str =
+        "Writes messages as objects to S3, MinIO, R2 and others: NDJSON, CSV or Parquet.";
+    const SOURCE: &'static str = "Reads CSV, JSON, spreadsheets, text lines or Parquet from objects in S3, MinIO, R2 and others.";
+    const VERIFIED: &'static str = "moto 5.2 (not tested against Amazon S3)";
+
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
+        let keys = [
+            ("access_key", self.access_key.is_some()),
+            ("secret_key", self.secret_key.is_some()),
+            ("session_token", self.session_token.is_some()),
+        ];
+        check_keys(self.instance_credentials, &keys, problems);
+        for ((name, is_given), (other, has_other)) in [(keys[0], keys[1]), (keys[1], keys[0])] {
+            if !is_given && has_other {
+                let message = format!("is required when `{other}` is set");
+                problems.add(format!("/{name}"), message);
+            }
+        }
+    }
+
+    fn open(&self, transport: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError> {
+        let address = self.endpoint_url();
+        let mut builder = AmazonS3Builder::new()
+            .with_bucket_name(&self.bucket)
+            .with_region(&self.region)
+            .with_endpoint(&address)
+            .with_virtual_hosted_style_request(!self.path_style)
+            .with_retry(RETRIES);
+        if self.instance_credentials {
+            // Query the host's credential services only if the user opted in.
+            for (name, key) in ROLE_ENV_VARS {
+                if let Ok(value) = std::env::var(name) {
+                    builder = builder.with_config(key, value);
+                }
+            }
+        } else if let Some(id) = &self.access_key {
+            builder = builder
+                .with_access_key_id(id)
+                .with_secret_access_key(resolve_secret(self.secret_key.as_ref())?);
+            if self.session_token.is_some() {
+                builder = builder.with_token(resolve_secret(self.session_token.as_ref())?);
+            }
+        } else {
+            builder = builder.with_skip_signature(true);
+        }
+        let open = |connector| {
+            let store = builder.with_http_connector(connector).build()?;
+            Ok(Arc::new(store) as Arc<dyn ObjectStore>)
+        };
+        transport.open_bucket(
+            &format!("bucket `{}`", self.bucket),
+            &address,
+            Box::new(open),
+        )
+    }
+
+    fn example() -> Value {
+        json!({"region": "eu-central-1", "bucket": "shop-events", "access_key": "AKIAIOSFODNN7EXAMPLE", "secret_key": "${env:S3_SECRET_KEY}"})
+    }
+}

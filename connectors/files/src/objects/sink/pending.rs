@@ -1,0 +1,271 @@
+//! Buffers the contents of an object that has not been written yet.
+
+use std::{
+    io::{self, BufWriter, Seek as _, Write as _},
+    path::Path,
+    sync::Arc,
+};
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use bytes::Bytes;
+use hermod_connectors_kit::text::csv_records::{CsvRecordEncoder, row};
+use hermod_sdk::{Message, Operation, OutputFormat, Payload, RowSchema, Text};
+use serde_json::{Map, Value};
+use sha2::{Digest as _, Sha256};
+use tempfile::{SpooledTempFile, spooled_tempfile, spooled_tempfile_in};
+
+use super::config::{ObjectFormat, ObjectSinkSettings};
+use crate::objects::client::ObjectContentMarker;
+
+/// Size of the write buffer in front of an object's spool.
+const WRITE_BUFFER_BYTES: usize = 8 << 10;
+
+/// A message encoded for the object's format.
+pub(super) enum ObjectEntry {
+    /// A line of text.
+    Text(Bytes),
+    /// A CSV row.
+    Row(Payload),
+    /// A JSON object whose fields become columns, with the row schema if known.
+    Fields(Bytes, Option<Arc<RowSchema>>),
+}
+
+impl ObjectEntry {
+    /// Encodes a message in the configured format, or returns the reason it cannot be.
+    pub(super) fn encode(message: &Message, rules: &ObjectSinkSettings) -> Result<Self, String> {
+        let format = rules.format;
+        let is_delete = message.operation == Operation::Delete && message.payload.is_empty();
+        if format != ObjectFormat::Json && (is_delete || message.payload.is_absent()) {
+            return Err(
+                "the message has no payload to write; use `format: json` to include deletes"
+                    .to_owned(),
+            );
+        }
+        let line = |format: OutputFormat| format.line(message).map_err(|error| error.to_string());
+        Ok(match format {
+            ObjectFormat::Payload => Self::Text(line(OutputFormat::Payload)?),
+            ObjectFormat::Json => Self::Text(line(OutputFormat::Json)?),
+            ObjectFormat::Csv => {
+                let mut payload = message.payload.clone();
+                let object = row(&mut payload)?.as_object();
+                if rules.table.columns.is_empty() && object.is_none_or(Map::is_empty) {
+                    return Err("payload has no fields to use as CSV columns".to_owned());
+                }
+                Self::Row(payload)
+            }
+            ObjectFormat::Parquet => {
+                let mut payload = message.payload.clone();
+                let object = payload.value().ok().and_then(Value::as_object);
+                if object.is_none_or(Map::is_empty) {
+                    let reason = "payload is not a JSON object with fields, so it has no columns";
+                    return Err(reason.to_owned());
+                }
+                let shape = message.row().map(|row| row.shape().clone());
+                Self::Fields(line(OutputFormat::Payload)?, shape)
+            }
+        })
+    }
+}
+
+/// The structure of an object's contents.
+enum ObjectLayout {
+    Lines,
+    Table(CsvRecordEncoder),
+    Columns(Option<Arc<RowSchema>>),
+}
+
+/// An object that messages are being added to.
+pub(super) struct PendingObject {
+    /// The object key without its suffix.
+    pub(super) name: String,
+    /// The rendered key prefix.
+    pub(super) prefix: Text,
+    pub(super) first: u64,
+    last: u64,
+    /// Marker of the object that an earlier run wrote under this key.
+    existing: Option<ObjectContentMarker>,
+    layout: ObjectLayout,
+    /// Whether no message has been added yet.
+    pub(super) is_empty: bool,
+    digest: Sha256,
+    /// Total length of the lines in bytes.
+    length: u64,
+    /// The last message known to be stored already, as part of a longer object.
+    stored_up_to: Option<u64>,
+    text: BufWriter<SpooledTempFile>,
+}
+
+/// Contents that are shorter than the existing object with the same key, and may be a prefix of it.
+pub(super) struct PartialObjectContent {
+    /// The object key without its suffix.
+    pub(super) name: String,
+    /// Total length of the lines in bytes.
+    pub(super) length: u64,
+    /// Digest of the lines.
+    pub(super) digest: String,
+}
+
+/// A complete object that is ready to be encoded and uploaded.
+pub(super) struct FinishedObject {
+    pub(super) name: String,
+    pub(super) marker: ObjectContentMarker,
+    /// Whether an identical object already exists.
+    pub(super) is_stored: bool,
+    /// The buffered lines.
+    pub(super) text: SpooledTempFile,
+    /// The row schema, if the source provided one.
+    #[cfg_attr(
+        not(feature = "parquet"),
+        expect(dead_code, reason = "only Parquet has columns")
+    )]
+    pub(super) shape: Option<Arc<RowSchema>>,
+}
+
+/// Creates a spool that stays in memory up to a limit, then spills to an anonymous temporary file.
+pub(super) fn spool(memory_limit: usize, directory: Option<&Path>) -> SpooledTempFile {
+    match directory {
+        Some(directory) => spooled_tempfile_in(memory_limit, directory),
+        None => spooled_tempfile(memory_limit),
+    }
+}
+
+impl PendingObject {
+    /// Starts an object whose layout is determined by its first message.
+    pub(super) fn new(
+        (prefix, name): (Text, String),
+        first: u64,
+        (line, rules): (&ObjectEntry, &ObjectSinkSettings),
+        existing: Option<ObjectContentMarker>,
+        memory_limit: usize,
+    ) -> Self {
+        Self {
+            name,
+            prefix,
+            first,
+            last: first,
+            // An object that ends before this one starts cannot be from this sink.
+            existing: existing.filter(|marker| marker.last >= first),
+            layout: match line {
+                ObjectEntry::Text(_) => ObjectLayout::Lines,
+                ObjectEntry::Row(_) => {
+                    ObjectLayout::Table(CsvRecordEncoder::new(rules.table.clone(), None))
+                }
+                ObjectEntry::Fields(_, shape) => ObjectLayout::Columns(shape.clone()),
+            },
+            is_empty: true,
+            digest: Sha256::new(),
+            length: 0,
+            stored_up_to: None,
+            text: BufWriter::with_capacity(
+                WRITE_BUFFER_BYTES,
+                spool(memory_limit, rules.spool_dir.as_deref()),
+            ),
+        }
+    }
+
+    /// Returns whether the existing object with this key ended before the given sequence number.
+    pub(super) fn ends_before(&self, sequence: u64) -> bool {
+        self.existing
+            .as_ref()
+            .is_some_and(|marker| marker.last < sequence)
+    }
+
+    /// Returns whether a message is compatible with the object's layout.
+    pub(super) fn accepts(&self, line: &ObjectEntry) -> bool {
+        match (&self.layout, line) {
+            (ObjectLayout::Table(table), ObjectEntry::Row(payload)) => {
+                let mut payload = payload.clone();
+                let object = payload.value().ok().and_then(Value::as_object);
+                object.is_some_and(|object| table.accepts(object))
+            }
+            (ObjectLayout::Columns(existing), ObjectEntry::Fields(_, shape)) => {
+                existing.as_ref().map(|shape| shape.id()) == shape.as_ref().map(|shape| shape.id())
+            }
+            _ => true,
+        }
+    }
+
+    /// Adds a message. The inner error is the reason it was rejected.
+    pub(super) fn push(
+        &mut self,
+        sequence: u64,
+        line: ObjectEntry,
+    ) -> io::Result<Result<(), String>> {
+        let mut text = Vec::new();
+        match (&mut self.layout, line) {
+            (ObjectLayout::Table(table), ObjectEntry::Row(mut payload)) => {
+                let pushed = row(&mut payload).and_then(|row| table.push(&mut text, row));
+                if let Err(reason) = pushed {
+                    return Ok(Err(reason));
+                }
+                if self.is_empty {
+                    text = [table.header_line(), text].concat();
+                }
+            }
+            (_, ObjectEntry::Text(line) | ObjectEntry::Fields(line, _)) => {
+                text.reserve(line.len() + 1);
+                text.extend_from_slice(&line);
+                text.push(b'\n');
+            }
+            (_, ObjectEntry::Row(_)) => {
+                return Ok(Err(
+                    "the message does not match the object's format".to_owned()
+                ));
+            }
+        }
+        self.digest.update(&text);
+        self.length += text.len() as u64;
+        self.text.write_all(&text)?;
+        self.is_empty = false;
+        self.last = self.last.max(sequence);
+        Ok(Ok(()))
+    }
+
+    /// Returns whether the existing object has more messages than have been redelivered so far.
+    fn is_shorter_than_existing(&self) -> bool {
+        let existing = self.existing.as_ref();
+        !self.is_empty && existing.is_some_and(|marker| marker.last > self.last)
+    }
+
+    /// Returns the contents to compare against a longer existing object, if there is one.
+    pub(super) fn unverified_content(&self) -> Option<PartialObjectContent> {
+        (self.is_shorter_than_existing() && !self.is_stored()).then(|| PartialObjectContent {
+            name: self.name.clone(),
+            length: self.length,
+            digest: BASE64_STANDARD.encode(self.digest.clone().finalize()),
+        })
+    }
+
+    /// Returns whether all buffered messages are known to be stored already.
+    pub(super) fn is_stored(&self) -> bool {
+        self.is_shorter_than_existing() && self.stored_up_to == Some(self.last)
+    }
+
+    /// Records that all buffered messages are already stored.
+    pub(super) fn mark_stored(&mut self) {
+        self.stored_up_to = Some(self.last);
+    }
+
+    /// Finishes the object.
+    pub(super) fn finish(self) -> io::Result<FinishedObject> {
+        let marker = ObjectContentMarker {
+            last: self.last,
+            digest: BASE64_STANDARD.encode(self.digest.finalize()),
+        };
+        let mut text = self
+            .text
+            .into_inner()
+            .map_err(io::IntoInnerError::into_error)?;
+        text.rewind()?;
+        Ok(FinishedObject {
+            name: self.name,
+            is_stored: self.existing.as_ref() == Some(&marker),
+            marker,
+            text,
+            shape: match self.layout {
+                ObjectLayout::Columns(shape) => shape,
+                _ => None,
+            },
+        })
+    }
+}

@@ -1,0 +1,268 @@
+//! The objects that a sink has buffered since its last flush.
+
+use std::{collections::HashMap, io, sync::Arc};
+
+use hermod_connectors_kit::text::{interpolation::TemplateMessageContext, lines::OutcomeCollector};
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, SinkContext, SinkRecord, SinkWriteResult, Text, fingerprint,
+};
+
+use super::{
+    config::{ObjectSinkSettings, check_name},
+    pending::{FinishedObject, ObjectEntry, PartialObjectContent, PendingObject},
+};
+use crate::objects::client::ObjectContentMarker;
+
+/// Maximum number of objects buffered at a time (I9).
+const MAX_PENDING_OBJECTS: usize = 256;
+/// Total memory for buffered objects. Anything beyond it spills to disk (I9).
+const MEMORY_BYTES: usize = 64 << 20;
+
+/// The objects that messages were added to since the last flush.
+pub(super) struct ObjectFlushWindow {
+    rules: Arc<ObjectSinkSettings>,
+    /// Part of every key, so that different sinks and buffers never share a key.
+    stem: String,
+    objects: Vec<PendingObject>,
+    /// Indexes of the objects that still accept messages, by key prefix.
+    open: HashMap<Text, Vec<usize>>,
+    /// Whether messages may be redeliveries, in which case their objects may already exist.
+    expects_redelivery: bool,
+    /// Result of the most recently requested key lookup.
+    lookup: KeyLookupState,
+    progress: Option<ObjectBatchProgress>,
+    /// Sequence number of the latest message.
+    latest: u64,
+}
+
+/// The state of a key lookup.
+#[derive(Default)]
+enum KeyLookupState {
+    /// No lookup result is available.
+    #[default]
+    None,
+    Completed(Option<ObjectContentMarker>),
+}
+
+/// A batch and how much of it has been buffered.
+struct ObjectBatchProgress {
+    batch: Batch,
+    next_index: usize,
+    outcomes: OutcomeCollector,
+}
+
+/// The result of an operation on the window.
+pub(super) enum FlushWindowStep {
+    /// The whole batch was buffered.
+    Buffered(SinkWriteResult),
+    /// A new object with this key is needed, and the caller must check whether it already exists.
+    NeedsLookup(String),
+    /// The limit on buffered objects was reached.
+    Full,
+    /// Contents that may already be stored as the start of longer objects.
+    Partial(Vec<PartialObjectContent>),
+    /// All objects to upload.
+    Finished(Vec<FinishedObject>),
+    /// There is nothing left to do.
+    Done,
+}
+
+/// The result of routing a message to an object.
+enum ObjectPlacement {
+    Added,
+    Rejected(String),
+    /// The message needs a new object.
+    NeedsObject(Text, ObjectEntry),
+}
+
+impl ObjectFlushWindow {
+    pub(super) fn new(rules: Arc<ObjectSinkSettings>, cx: &SinkContext) -> Self {
+        let hash = fingerprint(format!("{}\n{}", cx.stream, cx.sink).as_bytes());
+        Self {
+            rules,
+            stem: format!("{}-{hash:016x}-", cx.workflow),
+            objects: Vec::new(),
+            open: HashMap::new(),
+            expects_redelivery: true,
+            lookup: KeyLookupState::None,
+            progress: None,
+            latest: 0,
+        }
+    }
+
+    /// Buffers a batch until it is complete or the caller has to act.
+    pub(super) fn push_batch(&mut self, batch: Batch) -> Result<FlushWindowStep, ConnectorError> {
+        self.progress = Some(ObjectBatchProgress {
+            outcomes: OutcomeCollector::new(batch.records.len()),
+            batch,
+            next_index: 0,
+        });
+        self.lookup = KeyLookupState::None;
+        self.resume()
+    }
+
+    /// Supplies the result of the requested lookup and resumes.
+    pub(super) fn resume_with_lookup(
+        &mut self,
+        marker: Option<ObjectContentMarker>,
+    ) -> Result<FlushWindowStep, ConnectorError> {
+        self.lookup = KeyLookupState::Completed(marker);
+        self.resume()
+    }
+
+    /// Resumes buffering the current batch.
+    pub(super) fn resume(&mut self) -> Result<FlushWindowStep, ConnectorError> {
+        let Some(mut progress) = self.progress.take() else {
+            let message = "no batch is in progress";
+            return Err(ConnectorError::new(ErrorKind::Internal, message));
+        };
+        while let Some(record) = progress.batch.records.get(progress.next_index) {
+            match self
+                .route_record(record)
+                .map_err(|error| spool_error(&error))?
+            {
+                ObjectPlacement::Added => progress.outcomes.written(),
+                ObjectPlacement::Rejected(reason) => progress.outcomes.rejected(reason),
+                ObjectPlacement::NeedsObject(prefix, line) => {
+                    if self.objects.len() >= MAX_PENDING_OBJECTS {
+                        self.progress = Some(progress);
+                        return Ok(FlushWindowStep::Full);
+                    }
+                    let name = self.object_name(&prefix, record.seq);
+                    let existing = match std::mem::take(&mut self.lookup) {
+                        KeyLookupState::None if self.expects_redelivery => {
+                            self.progress = Some(progress);
+                            return Ok(FlushWindowStep::NeedsLookup(name + &self.rules.suffix));
+                        }
+                        KeyLookupState::None => None,
+                        KeyLookupState::Completed(marker) => marker,
+                    };
+                    self.start_object((prefix, name), record.seq, &line, existing);
+                    // Retry the message now that its object exists.
+                    continue;
+                }
+            }
+            progress.next_index += 1;
+        }
+        Ok(FlushWindowStep::Buffered(progress.outcomes.finish()))
+    }
+
+    fn route_record(&mut self, record: &SinkRecord) -> io::Result<ObjectPlacement> {
+        self.latest = self.latest.max(record.seq);
+        let message = &record.message;
+        let look = TemplateMessageContext::new(message, self.rules.time.as_deref());
+        let placed = self.rules.prefix.render(&look).and_then(|prefix| {
+            if self.rules.prefix.fixed().is_none() {
+                check_name(&self.object_name(&prefix, record.seq))?;
+            }
+            Ok((prefix, ObjectEntry::encode(message, &self.rules)?))
+        });
+        let (prefix, line) = match placed {
+            Ok(placed) => placed,
+            Err(reason) => return Ok(ObjectPlacement::Rejected(reason)),
+        };
+        let objects = &mut self.objects;
+        let found = self.open.get_mut(&prefix).and_then(|open| {
+            // End an object at the same boundary as its earlier version, so that the two are
+            // identical.
+            open.retain(|&index| !objects[index].ends_before(record.seq));
+            let mut open = open.iter().copied();
+            open.find(|&index| objects[index].accepts(&line))
+        });
+        let Some(index) = found else {
+            return Ok(ObjectPlacement::NeedsObject(prefix, line));
+        };
+        Ok(match objects[index].push(record.seq, line)? {
+            Ok(()) => ObjectPlacement::Added,
+            Err(reason) => ObjectPlacement::Rejected(reason),
+        })
+    }
+
+    /// Returns the key for a new object that starts with the given message.
+    fn object_name(&self, prefix: &Text, first: u64) -> String {
+        let stem = &self.stem;
+        // A graph can split one message into several with the same sequence number, which may go to
+        // objects with different columns.
+        let others = self.objects.iter().rev();
+        let others = others.take_while(|object| object.first == first);
+        match others.filter(|object| object.prefix == *prefix).count() {
+            0 => format!("{prefix}{stem}{first:020}"),
+            count => format!("{prefix}{stem}{first:020}.{}", count + 1),
+        }
+    }
+
+    fn start_object(
+        &mut self,
+        name: (Text, String),
+        first: u64,
+        line: &ObjectEntry,
+        existing: Option<ObjectContentMarker>,
+    ) {
+        let prefix = name.0.clone();
+        let memory = if self.rules.max_bytes <= MEMORY_BYTES {
+            // The objects together barely exceed the memory limit.
+            isize::MAX as usize
+        } else {
+            MEMORY_BYTES / MAX_PENDING_OBJECTS
+        };
+        let object = PendingObject::new(name, first, (line, &self.rules), existing, memory);
+        self.open
+            .entry(prefix)
+            .or_default()
+            .push(self.objects.len());
+        self.objects.push(object);
+    }
+
+    /// Returns the objects that are still shorter than their existing versions. Redelivered batches
+    /// can be split differently, so a flush may come earlier than it did originally.
+    pub(super) fn partial_objects(&mut self) -> FlushWindowStep {
+        let short = self
+            .objects
+            .iter()
+            .filter_map(PendingObject::unverified_content);
+        FlushWindowStep::Partial(short.collect())
+    }
+
+    /// Finishes all objects except those that are a prefix of an existing one. Those stay open
+    /// until they reach their original end.
+    pub(super) fn finish(&mut self, stored: &[String]) -> Result<FlushWindowStep, ConnectorError> {
+        self.open.clear();
+        let (mut kept, mut finished) = (Vec::new(), Vec::new());
+        for mut object in std::mem::take(&mut self.objects) {
+            if object.is_stored() || stored.contains(&object.name) {
+                if object.ends_before(self.latest) {
+                    // Everything this object will ever contain is already stored.
+                    continue;
+                }
+                object.mark_stored();
+                let open = self.open.entry(object.prefix.clone()).or_default();
+                open.push(kept.len());
+                kept.push(object);
+            } else if !object.is_empty {
+                finished.push(object.finish().map_err(|error| spool_error(&error))?);
+            }
+        }
+        self.objects = kept;
+        Ok(FlushWindowStep::Finished(finished))
+    }
+
+    /// Discards all buffered messages, which will be redelivered.
+    pub(super) fn reset(&mut self) {
+        self.open.clear();
+        self.objects.clear();
+        self.progress = None;
+        self.lookup = KeyLookupState::None;
+        self.expects_redelivery = true;
+    }
+
+    /// Records that no further messages are redeliveries.
+    pub(super) fn end_redelivery(&mut self) {
+        self.expects_redelivery = false;
+    }
+}
+
+fn spool_error(error: &io::Error) -> ConnectorError {
+    let message = format!("cannot spool objects to disk: {error}");
+    ConnectorError::new(ErrorKind::Unavailable, message)
+        .with_mend("free up disk space, or set `spool_dir` to another directory")
+}

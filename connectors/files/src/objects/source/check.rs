@@ -1,0 +1,90 @@
+//! The connection test and message previews.
+
+use std::sync::Arc;
+
+use futures_util::TryStreamExt as _;
+use hermod_sdk::{
+    ConnectorError, Dataset, FindingSeverity, Message, PreflightFinding, ReadLimit, ReadOutcome,
+};
+
+use super::{
+    config::ObjectSourceSettings,
+    listing::list,
+    position::ObjectProgressTracker,
+    reader::{ObjectSourceReader, invalid_names_warning},
+};
+use crate::{file::ReadMode, objects::client::ObjectBucket};
+
+/// Maximum size of a sample in bytes.
+const SAMPLE_BYTES: usize = 1 << 20;
+
+/// Checks that objects can be listed.
+pub(crate) async fn probe(
+    bucket: &ObjectBucket,
+    rules: &ObjectSourceSettings,
+) -> Result<(), ConnectorError> {
+    let first = bucket.list(&rules.prefix, None)?.try_next().await;
+    let first = first.map_err(|error| bucket.error("listing objects", &error));
+    first.map(drop)
+}
+
+/// Reports which objects would be read.
+pub(crate) async fn check_bucket(
+    bucket: &ObjectBucket,
+    rules: &ObjectSourceSettings,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let progress = Arc::new(ObjectProgressTracker::restore(None)?);
+    let listing = list(bucket.clone(), Arc::new(rules.clone()), progress).await?;
+    let mut findings = Vec::new();
+    let found = match (&listing.entries[..], listing.count) {
+        ([first, ..], _) => {
+            let (count, more) = (
+                listing.entries.len(),
+                if listing.is_truncated { " or more" } else { "" },
+            );
+            format!(
+                "found {count}{more} objects to read, starting with `{}`",
+                first.key
+            )
+        }
+        ([], 0) => format!("no objects found with prefix `{}`", rules.prefix),
+        ([], count) => format!(
+            "found {count} objects, but none with suffix `{}`",
+            rules.suffix
+        ),
+    };
+    findings.push(PreflightFinding::new(FindingSeverity::Note, found));
+    if let Some(warning) = invalid_names_warning(&bucket.invalid_names.names()) {
+        findings.push(
+            PreflightFinding::new(FindingSeverity::Warning, warning)
+                .with_mend("rename these objects"),
+        );
+    }
+    Ok(findings)
+}
+
+/// Reads a few messages from an object, or from the objects in a directory.
+pub(crate) async fn sample(
+    bucket: ObjectBucket,
+    mut rules: ObjectSourceSettings,
+    dataset: &Dataset,
+    messages: usize,
+) -> Result<Vec<Message>, ConnectorError> {
+    rules.prefix = dataset.name.to_string();
+    rules.mode = ReadMode::Once;
+    // A preview shows the error instead of a dead letter.
+    rules.on_trouble = super::config::ObjectErrorPolicy::Stop;
+    let mut reader = ObjectSourceReader::new(bucket, rules, None, 0)?;
+    let mut sample = Vec::new();
+    while sample.len() < messages {
+        let limit = ReadLimit {
+            messages: messages - sample.len(),
+            bytes: SAMPLE_BYTES,
+        };
+        match reader.read(limit).await? {
+            ReadOutcome::Batch(batch) => sample.extend(batch.messages),
+            ReadOutcome::End => break,
+        }
+    }
+    Ok(sample)
+}

@@ -1,0 +1,219 @@
+//! Parses the object that is currently being read.
+
+use std::{collections::VecDeque, ops::Range};
+
+use hermod_connectors_kit::text::key::ordering_key;
+use hermod_formats::records::{
+    ParsedRecord, columns::FieldCountMismatch, pieces::StreamingRecordReader,
+    sample::RecordFormatError,
+};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, MessageMetadata, Payload};
+
+use super::{config::ObjectSourceSettings, listing::ListedObject};
+
+#[cfg(feature = "parquet")]
+use super::config::ObjectInputFormat;
+
+/// Number of bytes fetched per request. Using ranges means that no request stays open under
+/// backpressure.
+const FETCH_BYTES: u64 = 8 << 20;
+
+/// The parser for an object's format.
+enum ObjectRecordParser {
+    Text(Box<StreamingRecordReader>),
+    #[cfg(feature = "parquet")]
+    Parquet(super::parquet::ParquetRowReader),
+}
+
+/// An object being read, and the progress through it.
+pub(super) struct CurrentObject {
+    pub(super) entry: ListedObject,
+    parser: ObjectRecordParser,
+    /// Number of bytes received.
+    bytes_received: u64,
+    /// Number of records emitted, including those from an earlier run.
+    pub(super) records_emitted: u64,
+    /// Number of records to skip because an earlier run emitted them.
+    records_to_skip: u64,
+    /// Number of records parsed.
+    records_parsed: u64,
+    /// Records that were parsed but not emitted yet.
+    ready: VecDeque<Message>,
+    /// Whether the object has no more records.
+    is_exhausted: bool,
+    /// The error that prevents further reading.
+    failed: Option<ConnectorError>,
+    /// Whether the warning about invalid UTF-8 was logged.
+    has_warned: bool,
+}
+
+/// The next result of reading an object.
+pub(super) enum ObjectReadStep {
+    /// A record, and whether it is the last one.
+    Message(Box<Message>, bool),
+    /// This byte range must be fetched first.
+    NeedsBytes(Range<u64>),
+    /// No records are left.
+    End,
+}
+
+impl CurrentObject {
+    /// Starts reading an object, skipping the records that an earlier run emitted.
+    pub(super) fn new(entry: ListedObject, skip: u64, rules: &ObjectSourceSettings) -> Self {
+        let records = match rules.format {
+            #[cfg(feature = "parquet")]
+            ObjectInputFormat::Parquet => {
+                ObjectRecordParser::Parquet(super::parquet::ParquetRowReader::default())
+            }
+            _ => ObjectRecordParser::Text(Box::new(StreamingRecordReader::new(
+                rules.text_options.clone(),
+                rules.sheet.clone(),
+            ))),
+        };
+        Self {
+            is_exhausted: entry.bytes == 0,
+            failed: None,
+            entry,
+            parser: records,
+            bytes_received: 0,
+            records_emitted: skip,
+            records_to_skip: skip,
+            records_parsed: 0,
+            ready: VecDeque::new(),
+            has_warned: false,
+        }
+    }
+
+    /// Supplies the requested bytes.
+    #[cfg_attr(
+        not(feature = "parquet"),
+        expect(
+            clippy::unnecessary_wraps,
+            reason = "only spooling Parquet files can fail"
+        )
+    )]
+    pub(super) fn push(&mut self, bytes: &[u8]) -> Result<(), ConnectorError> {
+        self.bytes_received += bytes.len() as u64;
+        match &mut self.parser {
+            ObjectRecordParser::Text(parser) => {
+                parser.push(bytes);
+                Ok(())
+            }
+            #[cfg(feature = "parquet")]
+            ObjectRecordParser::Parquet(rows) => rows.push(bytes),
+        }
+    }
+
+    /// Advances to the next record.
+    ///
+    /// # Errors
+    /// Returns a `Corrupt` error if the rest of the object cannot be read.
+    pub(super) fn advance(
+        &mut self,
+        rules: &ObjectSourceSettings,
+    ) -> Result<ObjectReadStep, ConnectorError> {
+        // Look one record ahead to know whether a record is the last.
+        while self.ready.len() < 2 && !self.is_exhausted && self.failed.is_none() {
+            match self.parse_next(rules) {
+                Ok(Some(message)) => self.ready.push_back(message),
+                Ok(None) if self.is_exhausted => {}
+                Ok(None) => {
+                    let end = self.entry.bytes.min(self.bytes_received + FETCH_BYTES);
+                    return Ok(ObjectReadStep::NeedsBytes(self.bytes_received..end));
+                }
+                // Emit the records that precede the error first.
+                Err(error) => self.failed = Some(error),
+            }
+        }
+        if let Some(message) = self.ready.pop_front() {
+            self.records_emitted += 1;
+            let is_last = self.is_exhausted && self.ready.is_empty();
+            return Ok(ObjectReadStep::Message(Box::new(message), is_last));
+        }
+        self.failed.take().map_or(Ok(ObjectReadStep::End), Err)
+    }
+
+    /// Defers an error until the buffered records have been emitted.
+    pub(super) fn defer_error(&mut self, error: ConnectorError) {
+        self.failed = Some(error);
+    }
+
+    /// Returns the size of the next buffered message, or 0 if there is none.
+    pub(super) fn next_size(&self) -> usize {
+        self.ready.front().map_or(0, Message::size)
+    }
+
+    /// Parses the next record if enough data is available, and detects the end of the object.
+    fn parse_next(
+        &mut self,
+        rules: &ObjectSourceSettings,
+    ) -> Result<Option<Message>, ConnectorError> {
+        loop {
+            let is_complete = self.bytes_received >= self.entry.bytes;
+            let message = match &mut self.parser {
+                ObjectRecordParser::Text(parser) => {
+                    if is_complete {
+                        parser.end();
+                    }
+                    let found = parser.next(rules.max_record_bytes);
+                    let found = found.map_err(|error| parse_error(&self.entry, &error))?;
+                    let decimal_comma = parser.decimal_comma();
+                    found.map(|found| self.build_message(found, decimal_comma))
+                }
+                #[cfg(feature = "parquet")]
+                ObjectRecordParser::Parquet(rows) => {
+                    let row = if is_complete {
+                        rows.next_row(&self.entry.key)?
+                    } else {
+                        None
+                    };
+                    row.map(|row| Message::new("", row))
+                }
+            };
+            let Some(mut message) = message else {
+                self.is_exhausted = is_complete;
+                return Ok(None);
+            };
+            self.records_parsed += 1;
+            if self.records_parsed <= self.records_to_skip {
+                continue;
+            }
+            message.id =
+                format!("{:016x}-{}", self.entry.fingerprint(), self.records_parsed).into();
+            message.table = self.entry.key.clone();
+            if let Some(path) = &rules.key_field {
+                message.key = ordering_key(&mut message.payload, path);
+            }
+            return Ok(Some(message));
+        }
+    }
+
+    fn build_message(&mut self, found: ParsedRecord, decimal_comma: Option<bool>) -> Message {
+        let mut message = Message::new("", Payload::from(found.made.payload));
+        let metadata = &mut message.metadata;
+        if let Some(FieldCountMismatch { expected, found }) = found.made.mismatch {
+            metadata.set("csv_fields_expected", expected.to_string());
+            metadata.set("csv_fields_found", found.to_string());
+        }
+        if let Some(is_comma) = decimal_comma {
+            metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
+        }
+        if found.is_open {
+            metadata.set("csv_open_quote_line", found.line.to_string());
+        }
+        if found.made.is_damaged && !std::mem::replace(&mut self.has_warned, true) {
+            tracing::warn!(
+                object = %self.entry.key,
+                line = found.line,
+                "a value is not valid UTF-8; such values are passed through unchanged, in CSV \
+                 as `NAME_base64`; if the object uses another encoding, set `encoding`"
+            );
+        }
+        message
+    }
+}
+
+fn parse_error(entry: &ListedObject, error: &RecordFormatError) -> ConnectorError {
+    let message = error.of(&format!("object `{}`", entry.key));
+    ConnectorError::new(ErrorKind::Corrupt, message)
+}

@@ -1,0 +1,120 @@
+//! Finds new objects.
+
+use std::{collections::BinaryHeap, sync::Arc};
+
+use futures_util::TryStreamExt as _;
+use hermod_sdk::{ConnectorError, Text, fingerprint};
+use object_store::ObjectMeta;
+
+use super::{
+    config::{ObjectOrder, ObjectSourceSettings},
+    position::ObjectProgressTracker,
+};
+use crate::objects::client::ObjectBucket;
+
+/// Maximum number of new objects kept from one listing (I9). The next listing picks up the rest.
+const MAX_ENTRIES: usize = 10_000;
+
+/// An object as it appears in a listing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ListedObject {
+    pub(super) key: Text,
+    /// Last modification time, in milliseconds since the Unix epoch.
+    pub(super) modified_ms: i64,
+    /// The ETag of this version.
+    pub(super) etag: Option<String>,
+    pub(super) bytes: u64,
+}
+
+impl ListedObject {
+    fn from_meta(found: ObjectMeta) -> Self {
+        Self {
+            key: String::from(found.location).into(),
+            modified_ms: found.last_modified.timestamp_millis(),
+            etag: found.e_tag,
+            bytes: found.size,
+        }
+    }
+
+    /// Returns a fingerprint that identifies this version of the object.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let text = match &self.etag {
+            Some(tag) => format!("{}\n{tag}", self.key),
+            None => format!("{}\n{}\n{}", self.key, self.modified_ms, self.bytes),
+        };
+        fingerprint(text.as_bytes())
+    }
+}
+
+/// The objects that have not been read yet.
+pub(super) struct ObjectListing {
+    /// The objects, in read order.
+    pub(super) entries: Vec<ListedObject>,
+    /// Whether more unread objects exist.
+    pub(super) is_truncated: bool,
+    /// Total number of objects listed.
+    pub(super) count: u64,
+}
+
+/// Lists the unread objects.
+pub(super) async fn list(
+    bucket: ObjectBucket,
+    rules: Arc<ObjectSourceSettings>,
+    progress: Arc<ObjectProgressTracker>,
+) -> Result<ObjectListing, ConnectorError> {
+    let by_name = rules.order == ObjectOrder::Name;
+    let start_after = progress.position.behind.as_deref();
+    let mut found = bucket.list(&rules.prefix, start_after)?;
+    let (mut first, mut is_truncated, mut count) = (BinaryHeap::new(), false, 0);
+    loop {
+        let next = found.try_next().await;
+        let next = next.map_err(|error| bucket.error("listing objects", &error))?;
+        let Some(next) = next else { break };
+        count += 1;
+        let entry = ListedObject::from_meta(next);
+        if !entry.key.ends_with(&*rules.suffix) || progress.is_read(&entry) {
+            continue;
+        }
+        let time = if by_name { 0 } else { entry.modified_ms };
+        first.push(RankedObject(time, entry));
+        if first.len() > MAX_ENTRIES {
+            first.pop();
+            is_truncated = true;
+        }
+    }
+    let entries = first.into_sorted_vec().into_iter();
+    Ok(ObjectListing {
+        entries: entries.map(|RankedObject(_, entry)| entry).collect(),
+        is_truncated,
+        count,
+    })
+}
+
+/// An object ordered by time, with ties broken by key.
+struct RankedObject(i64, ListedObject);
+
+impl RankedObject {
+    fn rank(&self) -> (i64, &str) {
+        (self.0, &self.1.key)
+    }
+}
+
+impl PartialEq for RankedObject {
+    fn eq(&self, other: &Self) -> bool {
+        self.rank() == other.rank()
+    }
+}
+
+impl Eq for RankedObject {}
+
+impl PartialOrd for RankedObject {
+    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for RankedObject {
+    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        self.rank().cmp(&other.rank())
+    }
+}

@@ -1,0 +1,21 @@
+//! Connection building blocks shared by connectors: common settings, proxies, TLS, HTTP clients,
+//! transports for client libraries, decompression, offloading of blocking calls, message queues,
+//! background reader tasks and TCP keepalive.
+
+pub mod access;
+pub mod content_encoding;
+pub mod handshake;
+pub mod keepalive;
+pub mod message_queue;
+pub mod offload;
+pub mod proxy;
+pub mod relay;
+mod resolver;
+pub mod rotating;
+pub mod service;
+pub mod tls;
+pub mod transport;
+pub mod web;
+
+/// The host and port pairs and the TLS files that a connection string refers to.
+pub type ConnectionTargets = (Vec<(String, u16)>, Vec<std::path::PathBuf>);

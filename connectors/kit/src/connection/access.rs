@@ -1,0 +1,128 @@
+//! The `tls` and `auth` settings shared by all connectors.
+
+use std::path::PathBuf;
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    proxy::ProxySettings,
+    tls::{ServerTrust, TlsClientIdentity},
+};
+
+/// TLS certificates for the connection.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct TlsSettings {
+    /// Path to a PEM file with the CA certificates used to verify the server, instead of the system
+    /// trust store.
+    #[serde(default)]
+    pub ca_file: Option<PathBuf>,
+    /// Path to a PEM file with the client certificate, for servers that require mutual TLS.
+    #[serde(default)]
+    pub certificate_file: Option<PathBuf>,
+    /// Path to a PEM file with the private key of the client certificate.
+    #[serde(default)]
+    pub key_file: Option<PathBuf>,
+}
+
+impl TlsSettings {
+    /// Validates the settings, reporting errors at `pointer`.
+    fn check(&self, pointer: &str, problems: &mut ConfigProblems) {
+        let missing = match (&self.certificate_file, &self.key_file) {
+            (Some(_), None) => "key_file",
+            (None, Some(_)) => "certificate_file",
+            _ => return,
+        };
+        let message = format!(
+            "`{missing}` is missing: a client certificate and its key must be set together"
+        );
+        problems.add(pointer, message);
+    }
+
+    #[doc(hidden)]
+    pub fn trust(&self) -> ServerTrust {
+        match &self.ca_file {
+            Some(path) => ServerTrust::CaFile(path.clone()),
+            None => ServerTrust::Platform,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn identity(&self) -> Option<TlsClientIdentity> {
+        Some(TlsClientIdentity {
+            certificate: self.certificate_file.clone()?,
+            key: self.key_file.clone()?,
+        })
+    }
+}
+
+/// Validates the TLS and proxy settings. `legacy_ca_key` is the name of the legacy CA file key, if
+/// that key is set.
+pub fn check_transport(
+    (tls, proxy): (Option<&TlsSettings>, Option<&ProxySettings>),
+    legacy_ca_key: Option<&str>,
+    problems: &mut ConfigProblems,
+) {
+    if let Some(tls) = tls {
+        tls.check("/tls", problems);
+        if let (Some(_), Some(name)) = (&tls.ca_file, legacy_ca_key) {
+            problems.add(
+                "/tls/ca_file",
+                format!("conflicts with `{name}`; set only one of them"),
+            );
+        }
+    }
+    if let Some(proxy) = proxy {
+        proxy.check("/proxy", problems);
+    }
+}
+
+/// The authentication strategy for HTTP requests.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+pub enum AuthSettings {
+    /// Basic authentication with a username and password.
+    Basic {
+        /// The username.
+        username: String,
+        /// The password.
+        #[serde(default)]
+        password: Option<Secret>,
+    },
+    /// Bearer token authentication.
+    Bearer {
+        /// The token, without the `Bearer` prefix.
+        token: Secret,
+    },
+}
+
+impl AuthSettings {
+    /// Resolves secrets and returns the value of the `Authorization` header.
+    #[doc(hidden)]
+    pub fn header(&self) -> Result<String, ConnectorError> {
+        Ok(match self {
+            Self::Basic { username, password } => {
+                let password = password.as_ref().map(Secret::resolve).transpose()?;
+                let pair = format!("{username}:{}", password.as_deref().unwrap_or_default());
+                format!("Basic {}", BASE64_STANDARD.encode(pair))
+            }
+            Self::Bearer { token } => format!("Bearer {}", token.resolve()?.trim()),
+        })
+    }
+
+    /// Returns any secret that must be redacted in addition to the header value.
+    #[doc(hidden)]
+    pub fn credentials(&self) -> Result<Option<String>, ConnectorError> {
+        match self {
+            Self::Basic { password, .. } => {
+                Ok(password.as_ref().map(Secret::resolve).transpose()?)
+            }
+            Self::Bearer { .. } => Ok(None),
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Decompresses bodies according to `Content-Encoding`, subject to the usual body size limit.
+
+use std::io::{self, Read};
+
+use bytes::Bytes;
+use flate2::read::{DeflateDecoder, MultiGzDecoder, ZlibDecoder};
+use hermod_sdk::{PushRejection, PushRejectionKind};
+use http::{HeaderMap, header::CONTENT_ENCODING};
+
+/// Maximum number of stacked encodings (I9). In practice one is enough.
+const CODINGS_MAX: usize = 4;
+
+/// Maximum zstd window size, as a power of two. Source: RFC 9659.
+const WINDOW_LOG_MAX: u32 = 23;
+
+/// Decodes a body according to its `Content-Encoding` header.
+///
+/// # Errors
+/// Returns a [`PushRejection`] if an encoding is unsupported, the body does not match it, or the
+/// decompressed body exceeds `limit`.
+pub fn decompress(headers: &HeaderMap, body: Bytes, limit: usize) -> Result<Bytes, PushRejection> {
+    let values = headers.get_all(CONTENT_ENCODING).iter();
+    let values = values.flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+    let codings: Vec<&[u8]> = values
+        .map(<[u8]>::trim_ascii)
+        .filter(|coding| !is_identity(coding))
+        .collect();
+    if codings.len() > CODINGS_MAX {
+        let message = format!("body has more than {CODINGS_MAX} content encodings");
+        return Err(PushRejection::new(
+            PushRejectionKind::UnsupportedType,
+            message,
+        ));
+    }
+    // Encodings are listed in the order applied, so decode in reverse.
+    let mut codings = codings.into_iter().rev();
+    codings.try_fold(body, |body, coding| decode(coding, body, limit))
+}
+
+/// Returns whether an encoding is a no-op. Some senders put the charset in this header.
+fn is_identity(coding: &[u8]) -> bool {
+    let identity: [&[u8]; 4] = [b"", b"identity", b"utf-8", b"utf8"];
+    identity
+        .iter()
+        .any(|name| coding.eq_ignore_ascii_case(name))
+}
+
+/// Checks for the gzip magic bytes. Source: RFC 1952, section 2.3.1.
+pub fn is_gzip(body: &[u8]) -> bool {
+    body.starts_with(&[0x1f, 0x8b, 8])
+}
+
+/// Decodes a request body by its content coding, up to `limit` bytes.
+pub fn decode(coding: &[u8], body: Bytes, limit: usize) -> Result<Bytes, PushRejection> {
+    if body.is_empty() {
+        return Ok(body);
+    }
+    let (name, decompressed) = match coding.to_ascii_lowercase().as_slice() {
+        b"gzip" | b"x-gzip" => ("gzip", read_limited(MultiGzDecoder::new(&*body), limit)),
+        // `deflate` means the zlib format, but some senders omit the zlib header.
+        b"deflate" if has_zlib_header(&body) => {
+            ("deflate", read_limited(ZlibDecoder::new(&*body), limit))
+        }
+        b"deflate" => ("deflate", read_limited(DeflateDecoder::new(&*body), limit)),
+        b"zstd" => ("zstd", read_zstd(&body, limit)),
+        _ => {
+            let message = "`Content-Encoding` is not one of `gzip`, `deflate`, `zstd`, `identity`";
+            return Err(PushRejection::new(
+                PushRejectionKind::UnsupportedType,
+                message,
+            ));
+        }
+    };
+    match decompressed {
+        Ok(decompressed) if decompressed.len() > limit => {
+            let message = format!("body exceeds {limit} bytes after decompression");
+            Err(PushRejection::new(PushRejectionKind::TooLarge, message))
+        }
+        Ok(decompressed) => Ok(decompressed.into()),
+        Err(_) => {
+            let message =
+                format!("body is not valid `{name}`, which its `Content-Encoding` declares");
+            Err(PushRejection::new(PushRejectionKind::Malformed, message))
+        }
+    }
+}
+
+/// Reads to the end, or to one byte past the limit, since a small body can decompress to any size
+/// (I9).
+fn read_limited(decoder: impl Read, limit: usize) -> io::Result<Vec<u8>> {
+    let mut decompressed = Vec::new();
+    decoder
+        .take(limit as u64 + 1)
+        .read_to_end(&mut decompressed)?;
+    Ok(decompressed)
+}
+
+fn read_zstd(body: &[u8], limit: usize) -> io::Result<Vec<u8>> {
+    let mut decoder = zstd::Decoder::with_buffer(body)?;
+    decoder.window_log_max(WINDOW_LOG_MAX)?;
+    read_limited(decoder, limit)
+}
+
+/// Checks for a zlib header. Source: RFC 1950, section 2.2.
+fn has_zlib_header(body: &[u8]) -> bool {
+    let is_header = |method: u8, flags: u8| {
+        method & 0x0f == 8 && (u16::from(method) << 8 | u16::from(flags)) % 31 == 0
+    };
+    matches!(body, [method, flags, ..] if is_header(*method, *flags))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use flate2::{
+        Compression,
+        write::{DeflateEncoder, GzEncoder, ZlibEncoder},
+    };
+
+    use super::*;
+
+    const TEXT: &[u8] = b"{\"total\": 12.50}";
+
+    fn gzip(bytes: &[u8]) -> Vec<u8> {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(bytes).unwrap();
+        encoder.finish().unwrap()
+    }
+
+    fn decompress_with(
+        codings: &[&str],
+        body: Vec<u8>,
+        limit: usize,
+    ) -> Result<Bytes, PushRejection> {
+        let mut headers = HeaderMap::new();
+        for coding in codings {
+            headers.append(CONTENT_ENCODING, coding.parse().unwrap());
+        }
+        decompress(&headers, body.into(), limit)
+    }
+
+    #[test]
+    fn decodes_all_encodings_in_reverse_order() {
+        let mut zlib = ZlibEncoder::new(Vec::new(), Compression::best());
+        zlib.write_all(TEXT).unwrap();
+        let mut bare = DeflateEncoder::new(Vec::new(), Compression::fast());
+        bare.write_all(TEXT).unwrap();
+        let zstd = zstd::encode_all(TEXT, 3).unwrap();
+        for (codings, body) in [
+            (&[][..], TEXT.to_vec()),
+            (&["identity"], TEXT.to_vec()),
+            (&["gzip"], gzip(TEXT)),
+            (&["X-GZip"], gzip(TEXT)),
+            (&["gzip"], [gzip(&TEXT[..5]), gzip(&TEXT[5..])].concat()),
+            (&["deflate"], zlib.finish().unwrap()),
+            (&["deflate"], bare.finish().unwrap()),
+            (&["zstd"], zstd.clone()),
+            (&["zstd, gzip"], gzip(&zstd)),
+            (&["zstd", "gzip"], gzip(&zstd)),
+        ] {
+            assert_eq!(
+                decompress_with(codings, body, 100).unwrap(),
+                TEXT,
+                "{codings:?}"
+            );
+        }
+        assert_eq!(decompress_with(&["gzip"], Vec::new(), 9).unwrap(), "");
+    }
+
+    #[test]
+    fn i9_rejects_decompression_bomb() {
+        let bomb = vec![0; 1 << 20];
+        let zstd = zstd::encode_all(&*bomb, 1).unwrap();
+        for (coding, body) in [("gzip", gzip(&bomb)), ("zstd", zstd)] {
+            let rejection = decompress_with(&[coding], body, 1000).unwrap_err();
+            assert_eq!(rejection.kind, PushRejectionKind::TooLarge, "{rejection}");
+            assert!(rejection.message.contains("1000 bytes once it is unpacked"));
+        }
+        let rejection = decompress_with(&["gzip"], gzip(TEXT), TEXT.len() - 1).unwrap_err();
+        assert_eq!(rejection.kind, PushRejectionKind::TooLarge);
+    }
+
+    #[test]
+    fn rejects_unsupported_or_mismatched_encoding() {
+        let cut = gzip(TEXT)[..12].to_vec();
+        for (codings, body, kind) in [
+            (
+                &["br"][..],
+                TEXT.to_vec(),
+                PushRejectionKind::UnsupportedType,
+            ),
+            (
+                &["gzip, gzip, gzip, gzip, gzip"],
+                TEXT.to_vec(),
+                PushRejectionKind::UnsupportedType,
+            ),
+            (&["gzip"], TEXT.to_vec(), PushRejectionKind::Malformed),
+            (&["gzip"], cut, PushRejectionKind::Malformed),
+            (&["deflate"], TEXT.to_vec(), PushRejectionKind::Malformed),
+            (&["zstd"], TEXT.to_vec(), PushRejectionKind::Malformed),
+        ] {
+            let rejection = decompress_with(codings, body, 1000).unwrap_err();
+            assert_eq!(rejection.kind, kind, "{codings:?}: {rejection}");
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! Building blocks shared by Hermod's connector families.
+//!
+//! This crate is internal; programs use `hermod-connectors`. It contains no connector.
+//!
+//! - [`connection`]: TLS, proxies, HTTP clients and background readers; [`http_status`]:
+//!   classification of HTTP responses; [`disk`]: file access and its errors.
+//! - [`text`]: lines, CSV, keys and templates; [`unreadable`]: payloads that cannot be decoded.
+//! - [`offset`] and [`outcome`]: committed offsets and per-message outcomes of transactional sinks;
+//!   [`idempotency`]: deduplication settings.
+//! - [`schedule`]: cron schedules; [`finding`]: errors as preflight findings.
+
+pub mod connection;
+pub mod disk;
+pub mod finding;
+pub mod http_status;
+pub mod idempotency;
+pub mod offset;
+pub mod outcome;
+pub mod schedule;
+pub mod text;
+pub mod unreadable;

@@ -1,0 +1,88 @@
+//! Derives the committed offset and per-message outcomes from a transaction's progress.
+
+use hermod_sdk::{Batch, Position, RecordOutcome, SinkRecord, SinkWriteResult};
+
+/// How much of a batch a transaction wrote.
+pub struct TransactionProgress {
+    /// Number of new records written: all of them, or those before the rejected record's sequence
+    /// number.
+    pub count: usize,
+    /// The rejected record, if there is one.
+    pub rejected: Option<RejectedSqlRecord>,
+}
+
+/// The record at which a transaction stopped.
+pub struct RejectedSqlRecord {
+    /// Index among the new records.
+    pub index: usize,
+    /// Why the record was rejected.
+    pub reason: String,
+}
+
+/// Returns the sequence number and position to commit with this transaction. Returns `None` if they
+/// are already committed, or if no record precedes the rejected one.
+pub fn offset_to_commit<'a>(
+    batch: &'a Batch,
+    committed: Option<u64>,
+    fresh: &[&'a SinkRecord],
+    progress: &TransactionProgress,
+) -> Option<(u64, Option<&'a Position>)> {
+    let Some(rejected) = &progress.rejected else {
+        let is_new = committed.is_none_or(|committed| batch.token.last > committed);
+        return is_new.then_some((batch.token.last, batch.token.position.as_ref()));
+    };
+    // Nothing after a rejected message is written until its dead letter is durable, so the offset
+    // stops just before it. Sequence numbers with no record were filtered out on purpose.
+    let done = &fresh[..progress.count];
+    let rejected = fresh.get(rejected.index)?;
+    let mut latest = done.iter().rev();
+    let position = latest.find_map(|record| record.message.position.as_ref());
+    (!done.is_empty()).then(|| (rejected.seq - 1, position))
+}
+
+/// Returns the outcome of each message.
+pub fn batch_outcome(
+    batch: &Batch,
+    committed: Option<u64>,
+    progress: &TransactionProgress,
+) -> SinkWriteResult {
+    let Some(rejected) = &progress.rejected else {
+        return SinkWriteResult::All;
+    };
+    let mut fresh = 0..;
+    let outcomes = batch.records.iter().map(|record| {
+        if committed.is_some_and(|last| record.seq <= last) {
+            return RecordOutcome::Written;
+        }
+        match fresh.next() {
+            Some(index) if index < progress.count => RecordOutcome::Written,
+            Some(index) if index == rejected.index => RecordOutcome::Rejected {
+                reason: rejected.reason.clone(),
+            },
+            _ => RecordOutcome::Retry {
+                reason: "an earlier message, or one with the same sequence number, was rejected"
+                    .to_owned(),
+                after: None,
+            },
+        }
+    });
+    SinkWriteResult::Each(outcomes.collect())
+}
+
+/// Returns the index of the first record with the same sequence number. A workflow may turn one
+/// message into several. The offset counts them as one, so they are written together or not at all.
+pub fn seq_group_start(records: &[&SinkRecord], mut index: usize) -> usize {
+    while index > 0 && records[index - 1].seq == records[index].seq {
+        index -= 1;
+    }
+    index
+}
+
+/// Returns the index just past the last record with the same sequence number.
+pub fn seq_group_end(records: &[&SinkRecord], index: usize) -> usize {
+    let seq = records[index].seq;
+    let more = records[index..]
+        .iter()
+        .take_while(|record| record.seq == seq);
+    index + more.count()
+}

@@ -1,0 +1,274 @@
+//! Templates with placeholders that are filled from a message, such as `{table}-{yyyy.MM}`.
+
+use std::cell::OnceCell;
+
+use bytes::Bytes;
+use hermod_sdk::{Message, Text, get_path, parse_json};
+use serde_json::Value;
+
+use super::event_time;
+
+/// Prefix of a placeholder that refers to a payload field.
+const FIELD_PREFIX: &str = "payload.";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum TextTemplatePart {
+    Literal(String),
+    Database,
+    Schema,
+    Table,
+    Operation,
+    Key,
+    Id,
+    Field(String),
+    Time(String),
+}
+
+impl TextTemplatePart {
+    fn from_placeholder(name: &str) -> Option<Self> {
+        Some(match name {
+            "database" => Self::Database,
+            "schema" => Self::Schema,
+            "table" => Self::Table,
+            "operation" => Self::Operation,
+            "key" => Self::Key,
+            "id" => Self::Id,
+            _ => match name.strip_prefix(FIELD_PREFIX) {
+                Some("") => return None,
+                Some(field) => Self::Field(field.to_owned()),
+                None if event_time::is_pattern(name) => Self::Time(name.to_owned()),
+                None => return None,
+            },
+        })
+    }
+}
+
+/// A parsed template.
+#[derive(Clone, Debug)]
+pub struct MessageTextTemplate {
+    parts: Vec<TextTemplatePart>,
+    /// The text itself, if it has no placeholders.
+    fixed: Option<Text>,
+}
+
+impl MessageTextTemplate {
+    /// Parses a template, or returns why it is invalid.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let mut parts = Vec::new();
+        let mut rest = text;
+        while let Some((before, remainder)) = rest.split_once('{') {
+            let placeholder = remainder.split_once('}');
+            let found = placeholder
+                .and_then(|(name, after)| Some((TextTemplatePart::from_placeholder(name)?, after)));
+            let Some((part, after)) = found else {
+                return Err(format!(
+                    "`{text}` contains an unknown placeholder; the supported ones are \
+                     `{{database}}`, `{{schema}}`, `{{table}}`, `{{operation}}`, `{{key}}`, \
+                     `{{id}}`, `{{payload.NAME}}` and `{{yyyy.MM.dd}}`"
+                ));
+            };
+            parts
+                .extend((!before.is_empty()).then(|| TextTemplatePart::Literal(before.to_owned())));
+            parts.push(part);
+            rest = after;
+        }
+        if rest.contains('}') {
+            return Err(format!("`{text}` has a `}}` without a matching `{{`"));
+        }
+        let fixed = parts.is_empty().then(|| Text::from(text));
+        parts.extend((!rest.is_empty()).then(|| TextTemplatePart::Literal(rest.to_owned())));
+        Ok(Self { parts, fixed })
+    }
+
+    /// Returns the text if it has no placeholders.
+    pub fn fixed(&self) -> Option<&Text> {
+        self.fixed.as_ref()
+    }
+
+    /// Returns whether the template contains a time placeholder.
+    pub fn has_time(&self) -> bool {
+        self.parts
+            .iter()
+            .any(|part| matches!(part, TextTemplatePart::Time(_)))
+    }
+
+    /// Returns whether the template includes the message ID.
+    pub fn has_id(&self) -> bool {
+        self.parts.contains(&TextTemplatePart::Id)
+    }
+
+    /// Replaces every placeholder with the same string, so that the literal parts can be validated.
+    pub fn with_placeholders_as(&self, replacement: &str) -> String {
+        let parts = self.parts.iter();
+        parts
+            .map(|part| match part {
+                TextTemplatePart::Literal(text) => text,
+                _ => replacement,
+            })
+            .collect()
+    }
+
+    /// Renders the template for a message. The error names the missing value.
+    pub fn render(&self, context: &TemplateMessageContext<'_>) -> Result<Text, String> {
+        if let Some(fixed) = &self.fixed {
+            return Ok(fixed.clone());
+        }
+        if let [only] = &self.parts[..] {
+            return context.value(only);
+        }
+        let mut filled = String::with_capacity(64);
+        for part in &self.parts {
+            match part {
+                TextTemplatePart::Literal(text) => filled.push_str(text),
+                _ => filled.push_str(&context.value(part)?),
+            }
+        }
+        Ok(filled.into())
+    }
+}
+
+/// The message that templates are rendered from. Its payload is parsed at most once.
+pub struct TemplateMessageContext<'a> {
+    message: &'a Message,
+    /// Path of the field that holds the event time.
+    time_field: Option<&'a str>,
+    payload: OnceCell<Option<Value>>,
+}
+
+impl<'a> TemplateMessageContext<'a> {
+    /// Creates the context for rendering templates for one message.
+    pub fn new(message: &'a Message, time: Option<&'a str>) -> Self {
+        Self {
+            message,
+            time_field: time,
+            payload: OnceCell::new(),
+        }
+    }
+
+    /// Returns the message's event time, in milliseconds since the Unix epoch.
+    ///
+    /// Never uses the current time, because a retry after midnight would then go to a different
+    /// target.
+    pub fn time_ms(&self) -> Result<i64, String> {
+        let Some(field) = self.time_field else {
+            let message = self.message;
+            return Ok(message.event_time_ms.unwrap_or(message.ingest_time_ms));
+        };
+        let found = self.field(field);
+        let found = found.ok_or_else(|| format!("the payload has no timestamp at `{field}`"))?;
+        event_time::parse_millis(found)
+            .ok_or_else(|| format!("the value at `{field}` is not a valid timestamp"))
+    }
+
+    fn field(&self, path: &str) -> Option<&Value> {
+        let payload = self
+            .payload
+            .get_or_init(|| parse_json(&body(self.message)).ok());
+        get_path(payload.as_ref()?, path).filter(|value| !value.is_null())
+    }
+
+    fn value(&self, part: &TextTemplatePart) -> Result<Text, String> {
+        let message = self.message;
+        let (value, name) = match part {
+            TextTemplatePart::Literal(text) => return Ok(text.as_str().into()),
+            TextTemplatePart::Database => (message.database.clone(), "database"),
+            TextTemplatePart::Schema => (message.schema.clone(), "schema"),
+            TextTemplatePart::Table => (message.table.clone(), "table"),
+            TextTemplatePart::Operation => (message.operation.name().into(), "operation"),
+            TextTemplatePart::Key => (key(message)?.unwrap_or_default(), "key"),
+            TextTemplatePart::Id => (message.id.clone(), "id"),
+            TextTemplatePart::Time(pattern) => {
+                return Ok(event_time::format_pattern(pattern, self.time_ms()?).into());
+            }
+            TextTemplatePart::Field(path) => {
+                let value = match self.field(path) {
+                    Some(Value::String(text)) => text.as_str().into(),
+                    Some(Value::Number(number)) => number.to_string().into(),
+                    Some(Value::Bool(flag)) => flag.to_string().into(),
+                    Some(_) => {
+                        return Err(format!(
+                            "the payload value at `{path}` is not a string or a number"
+                        ));
+                    }
+                    None => Text::new(),
+                };
+                (value, &**path)
+            }
+        };
+        if value.is_empty() {
+            return Err(format!(
+                "the message has no `{name}`, which a placeholder in the configuration requires"
+            ));
+        }
+        Ok(value)
+    }
+}
+
+/// Returns the message key, which must be valid UTF-8: a lossy conversion could make two keys
+/// collide.
+pub fn key(message: &Message) -> Result<Option<Text>, String> {
+    let key = message.key.clone().map(Text::try_from).transpose();
+    key.map_err(|_| "the message key must be valid UTF-8 to be used in a name".to_owned())
+}
+
+/// Returns the row that a message describes. For a delete, this is the before image.
+fn body(message: &Message) -> Bytes {
+    match &message.before {
+        Some(before) if message.payload.is_empty() => before.clone(),
+        _ => message.payload.bytes(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn render(text: &str, message: &Message) -> Result<String, String> {
+        let template = MessageTextTemplate::parse(text)?;
+        template
+            .render(&TemplateMessageContext::new(message, None))
+            .map(|text| text.to_string())
+    }
+
+    #[test]
+    fn fills_placeholders_from_message() {
+        let mut message = Message::new("m1", r#"{"a":{"b":17},"c":null,"d":[1]}"#)
+            .with_table("orders")
+            .with_key("k1");
+        message.event_time_ms = Some(1_766_224_800_250);
+        message.ingest_time_ms = 1_800_000_000_000;
+        for (text, expected) in [
+            ("plain", "plain"),
+            ("{table}-{yyyy.MM}", "orders-2025.12"),
+            ("{key}", "k1"),
+            ("x{id}{payload.a.b}y", "xm117y"),
+            ("{operation}", "event"),
+        ] {
+            assert_eq!(render(text, &message).as_deref(), Ok(expected));
+        }
+        for (text, expected) in [
+            ("{schema}", "no `schema`"),
+            ("{payload.c}", "no `c`"),
+            ("{payload.d}", "no text or number"),
+        ] {
+            let reason = render(text, &message).unwrap_err();
+            assert!(reason.contains(expected), "{reason}");
+        }
+        message.key = Some(vec![0xff].into());
+        assert!(render("{key}", &message).is_err());
+    }
+
+    #[test]
+    fn rejects_unknown_and_malformed_placeholders() {
+        for text in [
+            "{column}",
+            "{",
+            "a}",
+            "{payload.}",
+            "{yyyy.dd}",
+            "{{table}}",
+        ] {
+            assert!(MessageTextTemplate::parse(text).is_err(), "{text}");
+        }
+    }
+}

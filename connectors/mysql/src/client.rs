@@ -1,0 +1,284 @@
+//! A connection to a MySQL server: authentication, queries, and the binlog stream.
+//!
+//! Handshake packets and password scrambling come from `mysql_common`. The connection is
+//! implemented here because `mysql_async` supports TLS only with a root certificate bundle whose
+//! license Hermod does not allow, and does not accept a custom TLS configuration.
+//!
+//! Source: MySQL Internals, "Client/Server Protocol"; MariaDB, "Client/Server Protocol".
+
+mod auth;
+mod counting;
+mod packets;
+mod rows;
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use bytes::Bytes;
+use mysql_common::{constants::Command, io::ParseBuf, packets::Column};
+use tokio::time::timeout;
+
+use super::error::MysqlSessionError;
+use crate::config::MysqlConnectOptions;
+use counting::ByteCountingTransport;
+use packets::MysqlPacketStream;
+
+pub(crate) use rows::{MysqlTextRow, quote_identifier, quote_literal, read_length_encoded};
+
+/// An open session, closed on drop.
+pub(crate) struct MysqlSession {
+    packets: MysqlPacketStream,
+    /// The server's version string.
+    pub(crate) version: String,
+    /// Timeout for short queries.
+    query_timeout: Duration,
+    /// Total number of bytes received.
+    bytes_received: Arc<AtomicU64>,
+}
+
+impl MysqlSession {
+    /// Connects and sets the session to UTF-8 and UTC.
+    pub(crate) async fn connect(address: &MysqlConnectOptions) -> Result<Self, MysqlSessionError> {
+        let time_limit = address.timeout;
+        let connected = timeout(time_limit, auth::connect(address)).await;
+        let (mut packets, version) = connected.map_err(|_| MysqlSessionError::Timeout {
+            server: address.to_string(),
+            limit: time_limit,
+        })??;
+        let mut session = Self {
+            bytes_received: ByteCountingTransport::wrap(&mut packets.transport),
+            packets,
+            version,
+            query_timeout: time_limit,
+        };
+        // Results must not depend on the server's defaults.
+        session
+            .run("SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = ''")
+            .await?;
+        Ok(session)
+    }
+
+    pub(crate) fn is_mariadb(&self) -> bool {
+        self.version.contains("MariaDB")
+    }
+
+    /// Runs a statement that returns no rows.
+    pub(crate) async fn run(&mut self, sql: &str) -> Result<(), MysqlSessionError> {
+        self.rows(sql).await.map(|_| ())
+    }
+
+    /// Runs a query and collects all rows. Intended for small results.
+    pub(crate) async fn rows(&mut self, sql: &str) -> Result<Vec<MysqlTextRow>, MysqlSessionError> {
+        let time_limit = self.query_timeout;
+        let response = async {
+            let mut rows = Vec::new();
+            if self.query(sql).await? {
+                while let Some(row) = self.next_row().await? {
+                    rows.push(row);
+                }
+            }
+            Ok(rows)
+        };
+        match timeout(time_limit, response).await {
+            Ok(response) => response,
+            Err(_) => Err(self.timeout_error(time_limit)),
+        }
+    }
+
+    fn timeout_error(&self, time_limit: Duration) -> MysqlSessionError {
+        MysqlSessionError::Timeout {
+            server: self.packets.server.clone(),
+            limit: time_limit,
+        }
+    }
+
+    /// Like [`query`](Self::query), with a timeout for the start of the response.
+    pub(crate) async fn query_with_timeout(
+        &mut self,
+        sql: &str,
+        time_limit: Duration,
+    ) -> Result<bool, MysqlSessionError> {
+        let response = timeout(time_limit, self.query(sql)).await;
+        response.unwrap_or_else(|_| Err(self.timeout_error(time_limit)))
+    }
+
+    /// Like [`next_row`](Self::next_row), but fails if no data arrives for `idle_timeout`.
+    pub(crate) async fn next_row_with_timeout(
+        &mut self,
+        idle_timeout: Duration,
+    ) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
+        let packet = self.next_packet(idle_timeout).await?;
+        Ok((!rows::is_eof(&packet)).then(|| MysqlTextRow::new(packet)))
+    }
+
+    /// Waits for a packet as long as data keeps arriving.
+    #[inline]
+    async fn next_packet(&mut self, idle_timeout: Duration) -> Result<Bytes, MysqlSessionError> {
+        loop {
+            if self.packets.has_packet() {
+                return self.packets.receive().await;
+            }
+            let received = self.bytes_received.load(Ordering::Relaxed);
+            match timeout(idle_timeout, self.packets.receive()).await {
+                Ok(packet) => return packet,
+                Err(_) if self.bytes_received.load(Ordering::Relaxed) > received => {}
+                Err(_) => return Err(self.timeout_error(idle_timeout)),
+            }
+        }
+    }
+
+    /// Runs a query and returns its first row.
+    pub(crate) async fn row(
+        &mut self,
+        sql: &str,
+    ) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
+        Ok(self.rows(sql).await?.into_iter().next())
+    }
+
+    /// Sends a statement. Returns whether a result set follows, which must be read to the end.
+    pub(crate) async fn query(&mut self, sql: &str) -> Result<bool, MysqlSessionError> {
+        self.packets
+            .command(Command::COM_QUERY as u8, sql.as_bytes())
+            .await?;
+        let header = self.packets.receive().await?;
+        match header.first() {
+            Some(0) => Ok(false),
+            Some(0xfb) | None => Err(self
+                .packets
+                .protocol_error("an invalid response to a statement")),
+            Some(_) => {
+                // Skip the column definitions, up to the EOF packet.
+                while !rows::is_eof(&self.packets.receive().await?) {}
+                Ok(true)
+            }
+        }
+    }
+
+    /// Prepares a statement without executing it. Returns its parameter count and result columns.
+    pub(crate) async fn describe(
+        &mut self,
+        sql: &str,
+    ) -> Result<(u16, Vec<Column>), MysqlSessionError> {
+        self.packets
+            .command(Command::COM_STMT_PREPARE as u8, sql.as_bytes())
+            .await?;
+        let header = self.packets.receive().await?;
+        let Some(header) = header.first_chunk::<9>().filter(|header| header[0] == 0) else {
+            return Err(self
+                .packets
+                .protocol_error("an invalid response to a statement"));
+        };
+        let number = |at: usize| u16::from_le_bytes([header[at], header[at + 1]]);
+        let (columns, parameters) = (number(5), number(7));
+        if parameters > 0 {
+            while !rows::is_eof(&self.packets.receive().await?) {}
+        }
+        let mut described = Vec::with_capacity(columns.into());
+        if columns > 0 {
+            loop {
+                let packet = self.packets.receive().await?;
+                if rows::is_eof(&packet) {
+                    break;
+                }
+                let column = ParseBuf(&packet).parse::<Column>(());
+                let column = column
+                    .map_err(|_| self.packets.protocol_error("a malformed column definition"));
+                described.push(column?);
+            }
+        }
+        // This command has no response.
+        self.packets
+            .command(Command::COM_STMT_CLOSE as u8, &header[1..5])
+            .await?;
+        Ok((parameters, described))
+    }
+
+    /// Reads the next row of the result of [`query`](Self::query), or returns `None` after the last
+    /// one.
+    pub(crate) async fn next_row(&mut self) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
+        let packet = self.packets.receive().await?;
+        Ok((!rows::is_eof(&packet)).then(|| MysqlTextRow::new(packet)))
+    }
+
+    /// Registers this session as a replica.
+    pub(crate) async fn register(&mut self, body: &[u8]) -> Result<(), MysqlSessionError> {
+        self.packets
+            .command(Command::COM_REGISTER_SLAVE as u8, body)
+            .await?;
+        self.next_packet(self.query_timeout).await.map(|_| ())
+    }
+
+    /// Requests the binlog stream. Only [`next_event`](Self::next_event) may be called afterward.
+    pub(crate) async fn dump(
+        &mut self,
+        command: Command,
+        body: &[u8],
+    ) -> Result<(), MysqlSessionError> {
+        self.packets.command(command as u8, body).await
+    }
+
+    /// Waits for the next binlog event, or returns `None` if the server ends the stream. An event
+    /// may take arbitrarily long while data keeps arriving. The call fails only after
+    /// `idle_timeout` without any data.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe.
+    pub(crate) async fn next_event(
+        &mut self,
+        idle_timeout: Duration,
+    ) -> Result<Option<Bytes>, MysqlSessionError> {
+        let mut packet = self.next_packet(idle_timeout).await?;
+        match packet.first() {
+            Some(0) => {
+                packet = packet.slice(1..);
+                Ok(Some(packet))
+            }
+            Some(0xfe) if packet.len() < 9 => Ok(None),
+            _ => Err(self
+                .packets
+                .protocol_error("a packet that is not a binlog event")),
+        }
+    }
+
+    /// Returns whether a complete event is already buffered.
+    pub(crate) fn has_event(&self) -> bool {
+        self.packets.has_packet()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::{io::AsyncWriteExt as _, time::sleep};
+
+    use super::*;
+
+    /// Sends a 100-byte event at one byte per second, then goes silent.
+    #[tokio::test(start_paused = true)]
+    async fn slow_event_does_not_trigger_idle_timeout() {
+        let (client, mut server) = tokio::io::duplex(1 << 10);
+        let mut packets = MysqlPacketStream::new(Box::new(client), "db:1".to_owned());
+        let mut session = MysqlSession {
+            bytes_received: ByteCountingTransport::wrap(&mut packets.transport),
+            packets,
+            version: String::new(),
+            query_timeout: Duration::from_secs(1),
+        };
+        let sends = async {
+            server.write_all(&[100, 0, 0, 0]).await.unwrap();
+            for _ in 0..100 {
+                sleep(Duration::from_secs(1)).await;
+                server.write_all(&[0]).await.unwrap();
+            }
+        };
+        let silence = Duration::from_secs(30);
+        let (event, ()) = tokio::join!(session.next_event(silence), sends);
+        assert_eq!(event.unwrap().unwrap().len(), 99);
+        let error = session.next_event(silence).await.unwrap_err();
+        assert_eq!(error.to_string(), "`db:1` did not answer within 30 s");
+    }
+}

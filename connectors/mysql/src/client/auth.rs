@@ -1,0 +1,261 @@
+//! The connection handshake: TLS negotiation and authentication.
+
+use std::{collections::HashMap, io};
+
+use hermod_connectors_kit::connection::{
+    keepalive::set_default_keepalive, offload::blocking, proxy::dial,
+};
+use mysql_common::{
+    constants::{CapabilityFlags as Can, UTF8MB4_GENERAL_CI},
+    io::ParseBuf,
+    packets::{AuthPlugin, HandshakePacket, HandshakeResponse, SslRequest},
+    proto::MySerialize,
+};
+use rustls::pki_types::ServerName;
+use tokio::net::{TcpStream, UnixStream};
+use tokio_rustls::TlsConnector;
+
+use super::packets::{MysqlPacketStream, MysqlTransport};
+use crate::{
+    config::{MysqlConnectOptions, MysqlTlsMode},
+    error::MysqlSessionError,
+};
+
+/// Maximum packet size announced to the server, equal to the largest that a server supports.
+const MAX_PACKET_BYTES: u32 = 1 << 30;
+
+/// Returns the authenticated connection and the server version.
+pub(crate) async fn connect(
+    address: &MysqlConnectOptions,
+) -> Result<(MysqlPacketStream, String), MysqlSessionError> {
+    let mut packets = MysqlPacketStream::new(open(address).await?, address.to_string());
+    let handshake = packets.receive().await?;
+    let handshake: HandshakePacket<'_> = ParseBuf(&handshake)
+        .parse(())
+        .map_err(|_| packets.protocol_error("an invalid MySQL handshake"))?;
+    let server_flags = handshake.capabilities();
+    let mut client_flags = Can::CLIENT_LONG_PASSWORD
+        | Can::CLIENT_LONG_FLAG
+        | Can::CLIENT_PROTOCOL_41
+        | Can::CLIENT_TRANSACTIONS
+        | Can::CLIENT_SECURE_CONNECTION
+        | Can::CLIENT_PLUGIN_AUTH
+        | Can::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
+        | Can::CLIENT_CONNECT_ATTRS;
+    // The flag must be set in both the TLS request and the handshake response.
+    client_flags.set(Can::CLIENT_CONNECT_WITH_DB, address.database.is_some());
+    client_flags &= server_flags;
+    let mut is_secure = address.is_local();
+    if let Some(tls) = address.tls.clone().filter(|_| !address.is_local()) {
+        if server_flags.contains(Can::CLIENT_SSL) {
+            client_flags |= Can::CLIENT_SSL;
+            let request = SslRequest::new(client_flags, MAX_PACKET_BYTES, UTF8MB4_GENERAL_CI as u8);
+            packets.send(&serialize_packet(&request)).await?;
+            let (stream, sequence) = packets.into_transport()?;
+            let name = ServerName::try_from(address.host.clone());
+            let name = name.map_err(|_| {
+                MysqlSessionError::Login(format!("`{}` is not a valid host name", address.host))
+            })?;
+            let stream = TlsConnector::from(tls).connect(name, stream).await;
+            let stream = stream.map_err(|source| MysqlSessionError::Io {
+                server: format!("{address} (TLS)"),
+                source,
+            })?;
+            packets = MysqlPacketStream::new(Box::new(stream), address.to_string());
+            packets.set_sequence(sequence);
+            is_secure = true;
+        } else if address.mode != MysqlTlsMode::Prefer {
+            return Err(MysqlSessionError::Login(format!(
+                "`{address}` does not support TLS; enable it on the server, or set `sslmode: disable`"
+            )));
+        }
+    }
+    let mut login = MysqlAuthenticator {
+        address,
+        plugin: AuthPlugin::MysqlNativePassword,
+        nonce: trim_nonce(&handshake.nonce()),
+        is_secure,
+    };
+    // The server announces its default plugin, and requests a switch if the account uses a
+    // different one.
+    if let Some(plugin) = handshake.auth_plugin() {
+        login.plugin = match plugin {
+            AuthPlugin::CachingSha2Password => AuthPlugin::CachingSha2Password,
+            _ => AuthPlugin::MysqlNativePassword,
+        };
+    }
+    let attributes = HashMap::from([("program_name".to_owned(), "hermod".to_owned())]);
+    let response = HandshakeResponse::new(
+        login.auth_response()?,
+        handshake.server_version_parsed().unwrap_or((8, 0, 0)),
+        Some(address.user.as_bytes()),
+        address.database.as_ref().map(String::as_bytes),
+        Some(login.plugin.borrow()),
+        client_flags,
+        client_flags
+            .contains(Can::CLIENT_CONNECT_ATTRS)
+            .then_some(attributes),
+        MAX_PACKET_BYTES,
+    );
+    packets.send(&serialize_packet(&response)).await?;
+    login.finish(&mut packets).await?;
+    Ok((packets, handshake.server_version_str().into_owned()))
+}
+
+async fn open(address: &MysqlConnectOptions) -> Result<Box<dyn MysqlTransport>, MysqlSessionError> {
+    let io_error = |source| MysqlSessionError::Io {
+        server: address.to_string(),
+        source,
+    };
+    if address.is_local() {
+        let socket = UnixStream::connect(&address.host).await.map_err(io_error)?;
+        return Ok(Box::new(socket));
+    }
+    Ok(Box::new(connect_tcp(address).await.map_err(io_error)?))
+}
+
+async fn connect_tcp(address: &MysqlConnectOptions) -> io::Result<TcpStream> {
+    let socket = dial(address.proxy.as_ref(), &address.host, address.port).await?;
+    socket.set_nodelay(true)?;
+    // Snapshot reads and slow statements have no timeout, so use keepalive to detect a dead peer.
+    set_default_keepalive(&socket)?;
+    Ok(socket)
+}
+
+fn serialize_packet(packet: &impl MySerialize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    packet.serialize(&mut bytes);
+    bytes
+}
+
+/// Strips the NUL terminator from the nonce.
+fn trim_nonce(bytes: &[u8]) -> Vec<u8> {
+    bytes.strip_suffix(b"\0").unwrap_or(bytes).to_vec()
+}
+
+/// State of the authentication exchange.
+struct MysqlAuthenticator<'a> {
+    address: &'a MysqlConnectOptions,
+    plugin: AuthPlugin<'static>,
+    nonce: Vec<u8>,
+    /// Whether the connection is protected from eavesdropping.
+    is_secure: bool,
+}
+
+impl MysqlAuthenticator<'_> {
+    /// Computes the authentication response for the current plugin.
+    fn auth_response(&self) -> Result<Option<Vec<u8>>, MysqlSessionError> {
+        let is_supported = match &self.plugin {
+            AuthPlugin::CachingSha2Password
+            | AuthPlugin::MysqlNativePassword
+            | AuthPlugin::Ed25519 => true,
+            AuthPlugin::MysqlClearPassword => self.is_secure,
+            _ => false,
+        };
+        if !is_supported {
+            let name = String::from_utf8_lossy(self.plugin.as_bytes()).into_owned();
+            let why = match &self.plugin {
+                AuthPlugin::MysqlClearPassword => "requires TLS; set `sslmode: require`",
+                _ => "is not supported; switch the account to `caching_sha2_password` or `ed25519`",
+            };
+            return Err(MysqlSessionError::Login(format!(
+                "`{}` requested authentication plugin `{name}`, which {why}",
+                self.address
+            )));
+        }
+        let data = self
+            .plugin
+            .gen_data(self.address.password.as_deref(), &self.nonce);
+        Ok(data.map(|data| serialize_packet(&data)))
+    }
+
+    async fn finish(&mut self, packets: &mut MysqlPacketStream) -> Result<(), MysqlSessionError> {
+        loop {
+            let packet = packets.receive().await?;
+            match packet.first() {
+                Some(0) => return Ok(()),
+                // The server requests a switch to another plugin.
+                Some(0xfe) if packet.len() > 1 => {
+                    let mut parts = packet[1..].splitn(2, |byte| *byte == 0);
+                    let name = parts.next().unwrap_or_default();
+                    self.plugin = AuthPlugin::from_bytes(name).into_owned();
+                    self.nonce = trim_nonce(parts.next().unwrap_or_default());
+                    let response = self.auth_response()?.unwrap_or_default();
+                    packets.send(&response).await?;
+                }
+                Some(1) if self.plugin == AuthPlugin::CachingSha2Password => {
+                    // 3: fast authentication succeeded. 4: the server needs the full password.
+                    if packet.get(1) == Some(&4) {
+                        self.send_password(packets).await?;
+                    }
+                }
+                _ => return Err(packets.protocol_error("an invalid authentication response")),
+            }
+        }
+    }
+
+    async fn send_password(
+        &self,
+        packets: &mut MysqlPacketStream,
+    ) -> Result<(), MysqlSessionError> {
+        let mut password = self.address.password.clone().unwrap_or_default();
+        password.push('\0');
+        if self.is_secure {
+            return packets.send(password.as_bytes()).await;
+        }
+        if self.address.mode != MysqlTlsMode::Disable {
+            // A man in the middle could have stripped TLS and could supply their own public key.
+            return Err(MysqlSessionError::Login(format!(
+                "`{}` requires the full password but does not support TLS; enable TLS on the \
+                 server, or set `sslmode: disable` to encrypt the password with the public key \
+                 that the server provides",
+                self.address
+            )));
+        }
+        packets.send(&[2]).await?;
+        let key = packets.receive().await?;
+        let scrambled = password.bytes().zip(self.nonce.iter().cycle());
+        let scrambled: Vec<u8> = scrambled.map(|(a, b)| a ^ b).collect();
+        // The library panics on an invalid key. Running it on a blocking thread turns the panic
+        // into an error.
+        let encrypted = blocking(move || {
+            let key = key.get(1..).unwrap_or_default();
+            mysql_common::crypto::encrypt(&scrambled, key)
+        });
+        let encrypted = encrypted.await;
+        let encrypted = encrypted.map_err(|_| packets.protocol_error("an invalid public key"))?;
+        packets.send(&encrypted).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use socket2::SockRef;
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::config::MysqlConnectParams;
+
+    #[tokio::test]
+    async fn enables_tcp_keepalive() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let parts = MysqlConnectParams {
+            host: Some("127.0.0.1".to_owned()),
+            port: Some(listener.local_addr().unwrap().port()),
+            ..MysqlConnectParams::default()
+        };
+        let address = MysqlConnectOptions::from_params(parts, Duration::from_secs(10)).unwrap();
+        let stream = connect_tcp(&address).await.unwrap();
+        let socket = SockRef::from(&stream);
+        assert!(socket.keepalive().unwrap());
+        let times = [
+            socket.tcp_keepalive_time().unwrap(),
+            socket.tcp_keepalive_interval().unwrap(),
+            socket.tcp_user_timeout().unwrap().unwrap_or_default(),
+        ];
+        assert_eq!(times, [30, 10, 60].map(Duration::from_secs));
+        assert_eq!(socket.tcp_keepalive_retries().unwrap(), 3);
+    }
+}

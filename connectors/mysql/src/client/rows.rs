@@ -1,0 +1,114 @@
+//! Result rows in the text protocol.
+
+use bytes::Bytes;
+
+/// A result row whose values are text or NULL.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct MysqlTextRow(Bytes);
+
+impl MysqlTextRow {
+    pub(crate) fn new(packet: Bytes) -> Self {
+        Self(packet)
+    }
+
+    pub(crate) fn fields(&self) -> TextRowFields<'_> {
+        TextRowFields(&self.0)
+    }
+
+    /// Returns a value as a string, or an empty string if it is NULL or missing.
+    pub(crate) fn text(&self, at: usize) -> String {
+        let field = self.fields().nth(at).flatten();
+        String::from_utf8_lossy(field.unwrap_or_default()).into_owned()
+    }
+
+    /// Parses a value as an unsigned integer.
+    pub(crate) fn number(&self, at: usize) -> Option<u64> {
+        self.text(at).parse().ok()
+    }
+}
+
+/// Iterator over the values of a row.
+pub(crate) struct TextRowFields<'a>(&'a [u8]);
+
+impl<'a> Iterator for TextRowFields<'a> {
+    type Item = Option<&'a [u8]>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Self::Item> {
+        let (length, rest) = read_length_encoded(self.0)?;
+        let Some(length) = length else {
+            self.0 = rest;
+            return Some(None);
+        };
+        // A truncated packet ends the iteration, which callers detect by counting values.
+        let (value, rest) = rest.split_at_checked(length)?;
+        self.0 = rest;
+        Some(Some(value))
+    }
+}
+
+/// Reads a length-encoded integer: one byte, or a marker followed by 2, 3 or 8 bytes. The value is
+/// `None` for NULL.
+#[inline]
+pub(crate) fn read_length_encoded(bytes: &[u8]) -> Option<(Option<usize>, &[u8])> {
+    let (first, rest) = bytes.split_first()?;
+    let width = match first {
+        0xfb => return Some((None, rest)),
+        0xfc => 2,
+        0xfd => 3,
+        0xfe => 8,
+        _ => return Some((Some(usize::from(*first)), rest)),
+    };
+    let (number, rest) = rest.split_at_checked(width)?;
+    let mut whole = [0; 8];
+    whole[..width].copy_from_slice(number);
+    Some((Some(u64::from_le_bytes(whole) as usize), rest))
+}
+
+/// Returns whether this is the EOF packet that follows columns or rows.
+pub(crate) fn is_eof(packet: &[u8]) -> bool {
+    packet.first() == Some(&0xfe) && packet.len() < 9
+}
+
+/// Quotes an identifier with backticks.
+pub(crate) fn quote_identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+/// Quotes a string as an SQL literal.
+///
+/// Backslash escapes are safe because the session's `sql_mode` is empty and so excludes
+/// `NO_BACKSLASH_ESCAPES`.
+pub(crate) fn quote_literal(text: &str) -> String {
+    let mut out = String::with_capacity(text.len() + 2);
+    out.push('\'');
+    for c in text.chars() {
+        match c {
+            '\'' | '\\' => out.extend(['\\', c]),
+            '\0' => out.push_str("\\0"),
+            c => out.push(c),
+        }
+    }
+    out.push('\'');
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distinguishes_null_from_values_of_any_length() {
+        let mut packet = vec![0, 0xfb, 1, b'a', 0xfc, 0, 1];
+        packet.extend([b'x'; 256]);
+        let row = MysqlTextRow::new(packet.into());
+        let lengths: Vec<_> = row.fields().map(|field| field.map(<[u8]>::len)).collect();
+        assert_eq!(lengths, [Some(0), None, Some(1), Some(256)]);
+    }
+
+    #[test]
+    fn truncated_row_has_fewer_values() {
+        let row = MysqlTextRow::new(Bytes::from_static(b"\x01a\x05b"));
+        assert_eq!(row.fields().count(), 1);
+    }
+}

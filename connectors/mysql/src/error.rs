@@ -1,0 +1,76 @@
+//! MySQL session errors and their classification.
+
+use std::{io, time::Duration};
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+/// An error on a MySQL session.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum MysqlSessionError {
+    /// The connection failed or was lost.
+    #[error("connection to `{server}` failed")]
+    Io {
+        server: String,
+        #[source]
+        source: io::Error,
+    },
+    /// The server returned an error.
+    #[error("`{server}` returned an error: {text} (error {code})")]
+    Server {
+        server: String,
+        code: u16,
+        /// The SQLSTATE, whose first two characters are the error class.
+        state: [u8; 5],
+        text: String,
+    },
+    /// The server violated the protocol.
+    #[error("`{server}` sent {what}")]
+    Protocol { server: String, what: &'static str },
+    /// The server did not respond in time.
+    #[error("`{server}` did not respond within {} s", limit.as_secs_f32())]
+    Timeout { server: String, limit: Duration },
+    /// The configuration or the account does not permit access.
+    #[error("{0}")]
+    Login(String),
+}
+
+impl MysqlSessionError {
+    /// Returns the server's error code, if any.
+    pub(crate) fn code(&self) -> Option<u16> {
+        match self {
+            Self::Server { code, .. } => Some(*code),
+            _ => None,
+        }
+    }
+
+    /// Source: server error references of MySQL 8.4 and MariaDB 10.11.
+    fn kind(&self) -> ErrorKind {
+        let code = match self {
+            Self::Server { code, .. } => *code,
+            Self::Login(_) => return ErrorKind::Auth,
+            Self::Io { source, .. } => {
+                return hermod_connectors_kit::connection::proxy::connect_error_kind(source);
+            }
+            Self::Timeout { .. } | Self::Protocol { .. } => {
+                return ErrorKind::Unavailable;
+            }
+        };
+        match code {
+            // Too many connections, globally or for this account.
+            1040 | 1203 | 1226 => ErrorKind::Throttled,
+            // Invalid user, password, database or host, a missing privilege, or an expired
+            // password.
+            1044 | 1045 | 1049 | 1129 | 1130 | 1142 | 1143 | 1227 | 1698 | 1820 | 1862 | 3118
+            | 4151 => ErrorKind::Auth,
+            // A syntax error in a statement that Hermod generated.
+            1064 => ErrorKind::Internal,
+            _ => ErrorKind::Unavailable,
+        }
+    }
+}
+
+impl From<MysqlSessionError> for ConnectorError {
+    fn from(error: MysqlSessionError) -> Self {
+        Self::new(error.kind(), error.to_string()).with_source(error)
+    }
+}

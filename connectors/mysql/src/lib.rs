@@ -1,0 +1,17 @@
+//! Connectors for MySQL and MariaDB.
+//!
+//! - [`config`]: connection settings; [`client`]: a single connection; [`error`]: error
+//!   classification.
+//! - [`source`]: the `mysql_cdc` source; [`reader`]: rows for the `sql_query` source; [`sink`]: the
+//!   `mysql` sink.
+
+mod client;
+mod config;
+mod error;
+pub mod reader;
+mod sink;
+pub mod source;
+
+pub use config::MysqlTlsMode;
+pub use config::connection_targets;
+pub use sink::{MysqlOptions, MysqlSink};

@@ -1,0 +1,389 @@
+//! MySQL and MariaDB backend for the `sql_query` source.
+
+mod native;
+
+use std::{collections::HashMap, time::Duration};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::connection::{access::check_transport, proxy::ProxySettings};
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    query::{
+        config::SqlReaderConfig,
+        cursor::SqlCursorValue,
+        reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+        rows::SqlRowEncoder,
+        select::BoundSelect,
+    },
+    tls_mode::PostgresTlsMode,
+};
+use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind, Secret};
+
+use super::{MysqlTlsMode, error::MysqlSessionError};
+use crate::{
+    client::{MysqlSession, MysqlTextRow, quote_identifier, quote_literal},
+    config::{MysqlConnectOptions, MysqlConnectParams, parse_url},
+    source::text_result::{TextValueWriter, column},
+};
+
+/// The server's list of open transactions can be up to 100 ms out of date.
+///
+/// Source: MySQL manual, "Persistence and Consistency of InnoDB Transaction and Locking
+/// Information".
+const TRANSACTION_CACHE_DELAY: Duration = Duration::from_millis(150);
+
+/// A read-only session.
+pub struct MysqlReader {
+    session: MysqlSession,
+    columns: Vec<(ColumnKind, TextValueWriter)>,
+}
+
+/// Validates the connection settings.
+pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
+    let ca = config.sslrootcert.as_ref().map(|_| "sslrootcert");
+    check_transport((config.tls.as_ref(), config.proxy.as_ref()), ca, problems);
+    let text = config.connection_string.as_ref().and_then(Secret::literal);
+    if let Some(Err(message)) = text.map(parse_url) {
+        problems.add("/connection_string", message);
+    }
+    if config.sslmode == Some(PostgresTlsMode::Allow) {
+        problems.add(
+            "/sslmode",
+            "`allow` is supported only for PostgreSQL; use `prefer`",
+        );
+    }
+}
+
+fn address(config: &SqlReaderConfig) -> Result<MysqlConnectOptions, ConnectorError> {
+    let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+    let mode = config.sslmode.map(|mode| match mode {
+        PostgresTlsMode::Disable => MysqlTlsMode::Disable,
+        PostgresTlsMode::Allow | PostgresTlsMode::Prefer => MysqlTlsMode::Prefer,
+        PostgresTlsMode::Require => MysqlTlsMode::Require,
+        PostgresTlsMode::VerifyCa => MysqlTlsMode::VerifyCa,
+        // `verify-full`, and any mode added later, gets the strictest checks.
+        _ => MysqlTlsMode::VerifyFull,
+    });
+    let parts = MysqlConnectParams {
+        url: resolved(&config.connection_string)?,
+        host: config.host.clone(),
+        port: config.port,
+        user: config.user.clone(),
+        password: resolved(&config.password)?,
+        database: config.dbname.clone(),
+        mode,
+        ca_file: config.sslrootcert.clone(),
+        tls: config.tls.clone().unwrap_or_default(),
+        proxy: config.proxy.as_ref().map(ProxySettings::open).transpose()?,
+    };
+    MysqlConnectOptions::from_params(parts, Duration::from_millis(config.connect_timeout_ms))
+}
+
+/// Converts a server error and adds a suggested fix.
+///
+/// Source: server error references of MySQL 8.4 and MariaDB 10.11.
+fn with_hint(error: MysqlSessionError) -> ConnectorError {
+    let fix = match error.code() {
+        Some(1146 | 1051) => "check `table` or `query`",
+        Some(1054 | 1052) => "check `query`, `key` and `incremental_column`",
+        Some(1060) => "give each column in `query` a unique name",
+        Some(1064 | 1149 | 1295 | 1248) => "`query` must be a single valid SELECT statement",
+        Some(1792) => "`query` must be read-only",
+        Some(1142 | 1143) => "GRANT SELECT ON <table> TO <user>",
+        Some(1044) => "GRANT SELECT ON <database>.* TO <user>",
+        Some(1045 | 1698) => "check `user` and `password`",
+        Some(1046 | 1049) => "specify an existing database in `dbname` or in the connection string",
+        Some(1969 | 3024) => {
+            return ConnectorError::from(error)
+                .with_mend("create an index on the ordering columns, or increase `timeout_ms`");
+        }
+        _ => return error.into(),
+    };
+    ConnectorError::new(ErrorKind::Auth, error.to_string()).with_mend(fix)
+}
+
+fn mark(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {
+    match kind {
+        ColumnKind::Bytes => SqlCursorValue::from_bytes(value),
+        _ => SqlCursorValue::from_text(kind, value),
+    }
+}
+
+impl MysqlReader {
+    /// Connects to the server and prepares the session for reading.
+    pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
+        let address = address(config)?;
+        let mut session = MysqlSession::connect(&address).await.map_err(with_hint)?;
+        // Have the server cancel a query after the client has timed out.
+        let limit = if session.is_mariadb() {
+            format!("max_statement_time = {}", config.timeout_ms.div_ceil(1000))
+        } else {
+            format!("max_execution_time = {}", config.timeout_ms)
+        };
+        for sql in [
+            "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY".to_owned(),
+            // I11: a transaction left open between polls would block DDL and all writers queued
+            // behind it.
+            format!("SET SESSION {limit}, autocommit = 1"),
+        ] {
+            session.run(&sql).await.map_err(with_hint)?;
+        }
+        Ok(Self {
+            session,
+            columns: Vec::new(),
+        })
+    }
+
+    /// Runs a potentially slow statement and returns all rows.
+    async fn fetch_all(&mut self, sql: &str) -> Result<Vec<MysqlTextRow>, ConnectorError> {
+        let mut rows = Vec::new();
+        if self.session.query(sql).await.map_err(with_hint)? {
+            while let Some(row) = self.session.next_row().await.map_err(with_hint)? {
+                rows.push(row);
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Returns the type and nullability of each column of a table.
+    async fn column_types(
+        &mut self,
+        schema: &str,
+        table: &str,
+    ) -> Result<HashMap<String, (String, bool)>, ConnectorError> {
+        let rows = self
+            .fetch_all(&format!(
+                "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE = 'YES' FROM information_schema.COLUMNS WHERE {}",
+                table_condition(schema, table)
+            ))
+            .await?;
+        let column = |row: &MysqlTextRow| (row.text(0), (row.text(1), row.text(2) == "1"));
+        Ok(rows.iter().map(column).collect())
+    }
+
+    /// Returns the columns of the first index that uniquely identifies every row.
+    async fn unique_key(
+        &mut self,
+        schema: &str,
+        table: &str,
+    ) -> Result<Vec<String>, ConnectorError> {
+        let rows = self
+            .fetch_all(&format!(
+                "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE = 'YES' OR SUB_PART IS NOT NULL FROM information_schema.STATISTICS \
+                 WHERE {} AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX",
+                table_condition(schema, table)
+            ))
+            .await?;
+        let is_unique_key = |index: &str| {
+            let mut columns = rows.iter().filter(|row| row.text(0) == index);
+            columns.all(|row| row.text(2) == "0")
+        };
+        let index = rows
+            .iter()
+            .map(|row| row.text(0))
+            .find(|index| is_unique_key(index));
+        let columns = rows.iter().filter(|row| Some(row.text(0)) == index);
+        Ok(columns.map(|row| row.text(1)).collect())
+    }
+}
+
+/// Returns a case-sensitive table filter for the catalog, which compares names case-insensitively
+/// by default.
+fn table_condition(schema: &str, table: &str) -> String {
+    format!(
+        "BINARY TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",
+        quote_literal(schema),
+        quote_literal(table)
+    )
+}
+
+#[async_trait]
+impl SqlQueryReader for MysqlReader {
+    async fn describe(
+        &mut self,
+        origin: &SqlQueryOrigin,
+    ) -> Result<SqlResultDescription, ConnectorError> {
+        let sql = match origin {
+            SqlQueryOrigin::Table(name) => {
+                format!("SELECT * FROM {}", name.quoted(quote_identifier))
+            }
+            SqlQueryOrigin::Query(query) => query.clone(),
+        };
+        let (placeholders, metadata) = self.session.describe(&sql).await.map_err(with_hint)?;
+        if placeholders > 0 {
+            let message = "`query` contains parameter placeholders, which are not supported";
+            return Err(ConnectorError::new(ErrorKind::Auth, message)
+                .with_mend("remove the `?`: Hermod wraps the query in its own filter to skip rows it has already read"));
+        }
+        let mut description = SqlResultDescription::default();
+        let database = self.fetch_all("SELECT DATABASE()").await?;
+        let database = database.first().map(|row| row.text(0)).unwrap_or_default();
+        description.database = database.clone().into();
+        let mut catalogs = HashMap::new();
+        if let SqlQueryOrigin::Table(SqlTableName { schema, table }) = origin {
+            let schema = schema.clone().unwrap_or(database);
+            description.key = self.unique_key(&schema, table).await?;
+            let catalog = self.column_types(&schema, table).await?;
+            description.database = schema.clone().into();
+            description.table = table.clone().into();
+            catalogs.insert((schema, table.clone()), catalog);
+        }
+        self.columns.clear();
+        for metadata in &metadata {
+            let name = metadata.name_str().into_owned();
+            let (source_table, original) = match origin {
+                SqlQueryOrigin::Table(_) => {
+                    let source_table = (
+                        description.database.to_string(),
+                        description.table.to_string(),
+                    );
+                    (source_table, name.clone())
+                }
+                SqlQueryOrigin::Query(_) => {
+                    let source_table = (
+                        metadata.schema_str().into_owned(),
+                        metadata.org_table_str().into_owned(),
+                    );
+                    (source_table, metadata.org_name_str().into_owned())
+                }
+            };
+            if !source_table.1.is_empty() && !catalogs.contains_key(&source_table) {
+                let catalog = self.column_types(&source_table.0, &source_table.1).await?;
+                catalogs.insert(source_table.clone(), catalog);
+            }
+            let found = catalogs
+                .get(&source_table)
+                .and_then(|catalog| catalog.get(&original));
+            // An outer join can yield NULL for a NOT NULL column.
+            let is_nullable = found.is_none_or(|(_, is_nullable)| *is_nullable)
+                || matches!(origin, SqlQueryOrigin::Query(_));
+            let described = found.and_then(|(native, _)| column(name.clone(), native, is_nullable));
+            let described = described.or_else(|| {
+                // Computed columns are not in the catalog.
+                column(name.clone(), &native::type_name(metadata), is_nullable)
+            });
+            let Some((column, writer)) = described else {
+                let message = format!("column `{name}` has an unsupported type");
+                return Err(ConnectorError::new(ErrorKind::Auth, message)
+                    .with_mend("use a `query` that omits the column or casts it to another type"));
+            };
+            self.columns.push((column.kind, writer));
+            description.columns.push(column);
+        }
+        Ok(description)
+    }
+
+    fn quote_identifier(&self, name: &str) -> String {
+        quote_identifier(name)
+    }
+
+    /// Without a cast, the parameter would be compared with integers as a float, and with times as
+    /// a string.
+    fn placeholder(&self, _number: usize, column: &Column) -> String {
+        let kind = match column.kind {
+            ColumnKind::Integer => "SIGNED",
+            ColumnKind::Unsigned => "UNSIGNED",
+            ColumnKind::Decimal => "DECIMAL(65, 30)",
+            ColumnKind::Date => "DATE",
+            ColumnKind::Time => "TIME(6)",
+            ColumnKind::DateTime | ColumnKind::Instant => "DATETIME(6)",
+            _ => return "?".to_owned(),
+        };
+        format!("CAST(? AS {kind})")
+    }
+
+    fn select_item(&self, column: &Column) -> String {
+        let name = quote_identifier(&column.name);
+        match column.kind {
+            // The server prints a FLOAT with only six digits. Multiplying yields full precision.
+            ColumnKind::Float => format!("{name} * 1e0"),
+            _ => name,
+        }
+    }
+
+    async fn read(
+        &mut self,
+        select: &BoundSelect,
+        rows: &mut SqlRowEncoder,
+    ) -> Result<(), ConnectorError> {
+        let mut sql = select.sql.clone();
+        if !select.values.is_empty() {
+            // Send values hex-encoded and bind them, so that their text never appears in a
+            // statement.
+            let (mut set, mut using) = (Vec::new(), Vec::new());
+            for (at, value) in select.values.iter().enumerate() {
+                let value = match value {
+                    SqlCursorValue::Bytes(digits) => format!("x'{digits}'"),
+                    value => {
+                        let digits = SqlCursorValue::from_bytes(value.text().as_bytes());
+                        format!("CONVERT(x'{}' USING utf8mb4)", digits.text())
+                    }
+                };
+                set.push(format!("@hermod_{at} = {value}"));
+                using.push(format!("@hermod_{at}"));
+            }
+            self.fetch_all(&format!("SET {}", set.join(", "))).await?;
+            let prepare = format!("PREPARE hermod_page FROM {}", quote_literal(&select.sql));
+            self.fetch_all(&prepare).await?;
+            sql = format!("EXECUTE hermod_page USING {}", using.join(", "));
+        }
+        if !self.session.query(&sql).await.map_err(with_hint)? {
+            return Ok(());
+        }
+        while let Some(row) = self.session.next_row().await.map_err(with_hint)? {
+            for ((kind, writer), value) in self.columns.iter().zip(row.fields()) {
+                match value {
+                    None => rows.null(),
+                    Some(value) => {
+                        rows.value(|| mark(*kind, value), |out| writer.write(out, value));
+                    }
+                }
+            }
+            rows.finish_row();
+        }
+        Ok(())
+    }
+
+    async fn first_value(
+        &mut self,
+        select: &BoundSelect,
+        column: &Column,
+    ) -> Result<Option<SqlCursorValue>, ConnectorError> {
+        let rows = self.fetch_all(&select.sql).await?;
+        let value = rows.first().and_then(|row| row.fields().next().flatten());
+        Ok(value.map(|value| mark(column.kind, value)))
+    }
+
+    async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
+        tokio::time::sleep(TRANSACTION_CACHE_DELAY).await;
+        let sql = "SELECT trx_id FROM information_schema.INNODB_TRX WHERE trx_rows_modified > 0";
+        match self.session.rows(sql).await {
+            Ok(rows) => Ok(Some(rows.iter().map(|row| row.text(0)).collect())),
+            // Listing transactions requires the PROCESS privilege.
+            Err(error) if error.code() == Some(1227) => Ok(None),
+            Err(error) => Err(with_hint(error)),
+        }
+    }
+
+    fn open_transactions_hint(&self) -> &'static str {
+        "GRANT PROCESS ON *.* TO <user>, or set `lag_ms` to the maximum transaction duration"
+    }
+
+    async fn tables(&mut self) -> Result<Vec<Dataset>, ConnectorError> {
+        let rows = self
+            .fetch_all(
+                "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE LIKE '%VIEW', TABLE_ROWS, DATA_LENGTH \
+                 FROM information_schema.TABLES WHERE TABLE_SCHEMA = COALESCE(DATABASE(), TABLE_SCHEMA) \
+                 AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') \
+                 ORDER BY TABLE_SCHEMA, TABLE_NAME LIMIT 1000",
+            )
+            .await?;
+        let dataset = |row: &MysqlTextRow| {
+            let kind = if row.text(2) == "1" { "view" } else { "table" };
+            let mut dataset = Dataset::new(kind, row.text(0), row.text(1));
+            (dataset.rows, dataset.bytes) = (row.number(3), row.number(4));
+            dataset
+        };
+        Ok(rows.iter().map(dataset).collect())
+    }
+}

@@ -1,0 +1,117 @@
+//! The `mysql` sink. Writes rows to MySQL and MariaDB, committing each batch and its offset in one
+//! transaction.
+//!
+//! [`config`] holds the configuration and [`check`] the preflight checks. [`store`] implements the
+//! backend for the generic SQL sink: [`describe`] inspects tables, [`column_type`] maps types,
+//! [`literal`] formats values, [`statement`] builds statements, and [`error`] classifies server
+//! errors.
+
+mod check;
+mod column_type;
+mod config;
+mod describe;
+mod error;
+mod literal;
+mod statement;
+mod store;
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use hermod_connectors_sql::sink::{read_back::DocumentTableReader, table_sink::SqlTableSink};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult,
+};
+
+use self::store::MysqlSinkTarget;
+
+pub use config::MysqlOptions;
+
+/// Writes messages to MySQL or MariaDB tables.
+///
+/// # Durability
+/// Confirms at the `durable` level, once the server has acknowledged the commit that contains the
+/// message. Relaxed `innodb_flush_log_at_trx_commit` or `sync_binlog` settings void this guarantee,
+/// and the sink warns about them.
+///
+/// # Cancel safety
+/// Dropping a `write` closes its connection. The next `write` uses the committed offset to
+/// determine whether the transaction was committed.
+pub struct MysqlSink(SqlTableSink<MysqlSinkTarget>);
+
+#[async_trait]
+impl Sink for MysqlSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        self.0.write(batch).await
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        // Nothing is buffered: `write` returns after the commit.
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.0.close().await;
+        Ok(())
+    }
+
+    fn committed(&self) -> &[CommittedOffset] {
+        self.0.committed()
+    }
+
+    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        self.0.rewind(last).await
+    }
+}
+
+#[async_trait]
+impl SinkConnector for MysqlSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "mysql",
+        title: "MySQL and MariaDB",
+        summary: "Writes messages to tables, committing each batch and its offset in one transaction.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
+        rereadable: false,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("MariaDB 10.11 (not tested against MySQL)");
+    type Config = MysqlOptions;
+
+    async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        let limit = Duration::from_millis(options.timeout_ms);
+        let server = MysqlSinkTarget::new(&options)?;
+        let tables = SqlTableSink::open(server, options.rules()?, cx, limit).await?;
+        Ok(Self(tables))
+    }
+
+    async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
+        check::probe(options).await
+    }
+
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let rules = options.rules();
+        rules.map_or_else(|_| SinkCapabilities::new(), |rules| rules.terms())
+    }
+
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::check(options).await
+    }
+
+    async fn read_back(
+        options: &Self::Config,
+    ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
+        let limit = Duration::from_millis(options.timeout_ms);
+        let documents =
+            DocumentTableReader::new(MysqlSinkTarget::new(options)?, &options.rules()?, limit)?;
+        Ok(Some(Box::new(documents)))
+    }
+
+    async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        check::discover(options).await
+    }
+}

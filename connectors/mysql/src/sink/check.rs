@@ -1,0 +1,192 @@
+//! Preflight checks for the sink, each with a suggested fix.
+
+use hermod_connectors_kit::finding::finding;
+use hermod_connectors_sql::{
+    name::{SqlTableName, TableNameTemplate},
+    sink::table::SqlTargetTable,
+};
+use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightFinding};
+
+use super::{MysqlOptions, describe, store::connect};
+use crate::client::{MysqlSession, quote_identifier, quote_literal};
+
+/// Connects and, if all messages go to one table, inspects it. Creates and writes nothing.
+pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> {
+    let (mut session, _) = connect(&options.address()?).await?;
+    let Some(name) = options.rules()?.route.fixed() else {
+        return Ok(());
+    };
+    let found = describe::describe(&mut session, &name).await?;
+    if found.is_none() && !options.create_table {
+        let message = format!("table `{name}` does not exist");
+        return Err(ConnectorError::new(ErrorKind::Auth, message)
+            .with_mend("create it, or set `create_table`"));
+    }
+    Ok(())
+}
+
+/// Checks the server and the target table against the configuration.
+pub(crate) async fn check(options: &MysqlOptions) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let (mut session, database) = connect(&options.address()?).await?;
+    let mut findings = vec![PreflightFinding::new(
+        FindingSeverity::Note,
+        format!("server version is {}", session.version),
+    )];
+    findings.extend(check_durability(&mut session).await?);
+    findings.extend(check_privileges(&mut session, &database).await?);
+    let route = TableNameTemplate::parse(&options.table).ok();
+    if let Some(name) = route.and_then(|route| route.fixed()) {
+        match describe::describe(&mut session, &name).await {
+            Ok(Some(table)) => findings.extend(check_keys(&table)),
+            Ok(None) if options.create_table => {}
+            Ok(None) => findings.push(
+                PreflightFinding::new(
+                    FindingSeverity::Fault,
+                    format!("table `{name}` does not exist"),
+                )
+                .with_mend("create it, or set `create_table`"),
+            ),
+            Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
+        }
+    }
+    Ok(findings)
+}
+
+/// Checks that acknowledged commits survive a crash.
+///
+/// Source: MySQL manual, `innodb_flush_log_at_trx_commit` and `sync_binlog`. The latter defaults to
+/// 0 in MariaDB.
+async fn check_durability(
+    session: &mut MysqlSession,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let query = "SELECT @@innodb_flush_log_at_trx_commit, @@sync_binlog, @@log_bin";
+    let Some(row) = session.row(query).await? else {
+        return Ok(Vec::new());
+    };
+    let warning = |name: &str| {
+        let text = format!("a server crash may lose committed writes because `{name}` is not 1");
+        PreflightFinding::new(FindingSeverity::Warning, text)
+            .with_mend(format!("SET GLOBAL {name} = 1"))
+    };
+    let mut findings = Vec::new();
+    // In MariaDB, 3 is a stricter variant of 1.
+    if !matches!(&*row.text(0), "1" | "3") {
+        findings.push(warning("innodb_flush_log_at_trx_commit"));
+    }
+    if row.text(2) == "1" && row.text(1) != "1" {
+        findings.push(warning("sync_binlog"));
+    }
+    Ok(findings)
+}
+
+/// Reports the privileges that the account lacks on the database.
+async fn check_privileges(
+    session: &mut MysqlSession,
+    database: &str,
+) -> Result<Option<PreflightFinding>, ConnectorError> {
+    let query = format!(
+        "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE <> 'USAGE' \
+         AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') \
+         UNION SELECT PRIVILEGE_TYPE FROM information_schema.SCHEMA_PRIVILEGES \
+         WHERE GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') AND {} LIKE TABLE_SCHEMA",
+        quote_literal(database)
+    );
+    let granted: Vec<_> = session
+        .rows(&query)
+        .await?
+        .iter()
+        .map(|row| row.text(0))
+        .collect();
+    let required = [
+        "SELECT",
+        "INSERT",
+        "UPDATE",
+        "DELETE",
+        "CREATE",
+        "ALTER",
+        "CREATE TEMPORARY TABLES",
+    ];
+    let missing = required
+        .into_iter()
+        .filter(|privilege| !granted.iter().any(|granted| granted == privilege));
+    let missing = missing.collect::<Vec<_>>().join(", ");
+    if missing.is_empty() {
+        return Ok(None);
+    }
+    let user = session.row("SELECT CURRENT_USER()").await?;
+    let user = user.map(|row| row.text(0)).unwrap_or_default();
+    let user = user.replace('@', "'@'");
+    let text = format!(
+        "the user has not been directly granted these privileges on database `{database}`: {missing}"
+    );
+    let fix = format!(
+        "GRANT {missing} ON {}.* TO '{user}'",
+        quote_identifier(database)
+    );
+    Ok(Some(
+        PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix),
+    ))
+}
+
+/// Reports how a table's keys affect the sink.
+fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
+    let (name, sql) = (&table.name, &table.sql);
+    let mut findings = Vec::new();
+    if table.key.is_empty() {
+        let text = format!(
+            "table `{name}` has no key: rows can only be inserted, and updates and deletes are rejected"
+        );
+        let fix = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+    }
+    for column in table.key.iter().map(|at| &table.columns[*at]) {
+        // `a` and `A` would map to the same row.
+        if column.type_name.ends_with("_ci") {
+            let column_name = &column.spec.name;
+            let text = format!(
+                "keys that differ only in case map to the same row in table `{name}`, because \
+                 column `{column_name}` has a case-insensitive collation"
+            );
+            let fix = format!(
+                "ALTER TABLE {sql} MODIFY {} {} CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL",
+                quote_identifier(column_name),
+                column.spec.native
+            );
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+        }
+    }
+    if !table.unique_indexes.is_empty() {
+        let text = format!(
+            "table `{name}` has additional unique indexes, so its rows are written through a \
+             staging table: `{}`",
+            table.unique_indexes.join("`, `")
+        );
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
+    }
+    findings
+}
+
+/// Lists the existing tables.
+pub(crate) async fn discover(options: &MysqlOptions) -> Result<Vec<Dataset>, ConnectorError> {
+    let (mut session, _) = connect(&options.address()?).await?;
+    let mut datasets = Vec::new();
+    for ((schema, table), (rows, bytes)) in describe::list_tables(&mut session).await? {
+        let name = SqlTableName {
+            schema: Some(schema),
+            table,
+        };
+        let table = match describe::describe(&mut session, &name).await {
+            Ok(Some(table)) => table,
+            // The table was just dropped.
+            Ok(None) => continue,
+            // The table is not writable.
+            Err(error) if error.kind() == ErrorKind::Auth => continue,
+            Err(error) => return Err(error),
+        };
+        let mut dataset = table.dataset();
+        (dataset.rows, dataset.bytes) = (rows, bytes);
+        dataset.findings = check_keys(&table);
+        datasets.push(dataset);
+    }
+    Ok(datasets)
+}

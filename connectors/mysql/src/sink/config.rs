@@ -1,0 +1,218 @@
+//! Configuration for the `mysql` sink.
+
+use std::{path::PathBuf, time::Duration};
+
+use hermod_connectors_kit::connection::{
+    access::{TlsSettings, check_transport},
+    proxy::ProxySettings,
+};
+use hermod_connectors_sql::{
+    name::TableNameTemplate,
+    sink::{
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, config::SqlWriteSettings,
+        history::check_history,
+    },
+};
+use hermod_sdk::{
+    ColumnKind, ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat, Secret,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::config::{MysqlConnectOptions, MysqlConnectParams, MysqlTlsMode, parse_url};
+
+/// Configuration for the `mysql` sink.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct MysqlOptions {
+    /// The connection URL, in the form `mysql://user:password@host:3306/database`. Individual
+    /// options override the corresponding parts of the URL.
+    #[serde(default)]
+    pub connection_string: Option<Secret>,
+    /// The host name, IP address, or Unix socket path of the server. Defaults to `localhost`.
+    #[serde(default)]
+    pub host: Option<String>,
+    /// The server port. Defaults to 3306.
+    #[serde(default)]
+    #[schemars(range(min = 1))]
+    pub port: Option<u16>,
+    /// The user to connect as. Defaults to `root`.
+    #[serde(default)]
+    pub user: Option<String>,
+    /// The user's password.
+    #[serde(default)]
+    pub password: Option<Secret>,
+    /// The database that contains the target tables and the offset table `hermod_tokens`.
+    #[serde(default)]
+    pub dbname: Option<String>,
+    /// The TLS mode. Defaults to `prefer` unless set in the connection string. Only `verify-full`
+    /// protects against server impersonation.
+    #[serde(default)]
+    pub sslmode: Option<MysqlTlsMode>,
+    /// Path to a PEM file of CA certificates used to verify the server, instead of the system trust
+    /// store.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub sslrootcert: Option<PathBuf>,
+    /// TLS settings: a client certificate, for users that authenticate with one, and CA
+    /// certificates, which can also be set with `sslrootcert`.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub tls: Option<TlsSettings>,
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub proxy: Option<ProxySettings>,
+    /// The table to write to, as `table` or `database.table`. `{schema}` and `{table}` are replaced
+    /// with the message's source schema and table, so that each source table gets its own target
+    /// table.
+    #[serde(default = "default_table")]
+    #[schemars(example = "shop.orders")]
+    pub table: String,
+    /// How messages map to columns: `auto` writes each payload field to the column of the same
+    /// name, and `document` writes the message ID to `id` and the payload to `data`. Defaults to
+    /// `auto` if `table` contains a placeholder, and to `document` otherwise.
+    #[serde(default)]
+    pub mapping: Option<SqlMapping>,
+    /// The content of the `data` column with `document` mapping: `payload` is the unmodified
+    /// payload, and `json` is the entire message as a JSON object.
+    #[serde(default)]
+    pub format: OutputFormat,
+    /// Whether to create missing tables from the row schema in the messages, as well as the offset
+    /// table `hermod_tokens`.
+    #[serde(default = "default_create_table")]
+    pub create_table: bool,
+    /// How to handle a column that is missing from the target table: `add` adds the column,
+    /// `ignore` drops its values, and `refuse` waits until it is added manually.
+    #[serde(default)]
+    pub on_new_column: SqlNewColumn,
+    /// How to handle deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
+    /// `_deleted` column to true. Truncates are applied only with `delete`.
+    #[serde(default)]
+    pub on_delete: SqlDelete,
+    /// Keeps the history of each row (slowly changing dimension, type 2). An update closes the
+    /// current version of the row and inserts a new one, and a delete only closes it. Set to `{}`
+    /// to use the default columns `valid_from` and `valid_to`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<SqlHistory>,
+    /// The timeout for writing a batch, in milliseconds.
+    #[serde(default = "default_timeout_ms")]
+    #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub timeout_ms: u64,
+    /// The timeout for connecting and for short queries, in milliseconds.
+    #[serde(default = "default_connect_timeout_ms")]
+    #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub connect_timeout_ms: u64,
+}
+
+fn default_table() -> String {
+    "{table}".to_owned()
+}
+
+fn default_create_table() -> bool {
+    true
+}
+
+fn default_timeout_ms() -> u64 {
+    60_000
+}
+
+fn default_connect_timeout_ms() -> u64 {
+    10_000
+}
+
+impl MysqlOptions {
+    /// Creates a default configuration for a connection URL, which writes each source table to a
+    /// table of the same name.
+    pub fn new(address: Secret) -> Self {
+        Self {
+            connection_string: Some(address),
+            host: None,
+            port: None,
+            user: None,
+            password: None,
+            dbname: None,
+            sslmode: None,
+            sslrootcert: None,
+            tls: None,
+            proxy: None,
+            table: default_table(),
+            mapping: None,
+            format: OutputFormat::default(),
+            create_table: default_create_table(),
+            on_new_column: SqlNewColumn::default(),
+            on_delete: SqlDelete::default(),
+            history: None,
+            timeout_ms: default_timeout_ms(),
+            connect_timeout_ms: default_connect_timeout_ms(),
+        }
+    }
+
+    /// Resolves secrets and loads the configured certificates.
+    pub(crate) fn address(&self) -> Result<MysqlConnectOptions, ConnectorError> {
+        let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+        let parts = MysqlConnectParams {
+            url: resolved(&self.connection_string)?,
+            host: self.host.clone(),
+            port: self.port,
+            user: self.user.clone(),
+            password: resolved(&self.password)?,
+            database: self.dbname.clone(),
+            mode: self.sslmode,
+            ca_file: self.sslrootcert.clone(),
+            tls: self.tls.clone().unwrap_or_default(),
+            proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
+        };
+        MysqlConnectOptions::from_params(parts, Duration::from_millis(self.connect_timeout_ms))
+    }
+
+    pub(crate) fn rules(&self) -> Result<SqlWriteSettings, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.table);
+        let route = route.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
+        let by_default = SqlMapping::default_for(&route);
+        let mut document = SqlWriteSettings::document_table_columns(ColumnKind::Text, "");
+        // MySQL requires a length limit for key columns.
+        document[0].size = Some(255);
+        Ok(SqlWriteSettings {
+            route,
+            mapping: self.mapping.unwrap_or(by_default),
+            format: self.format,
+            document_columns: document,
+            create_table: self.create_table,
+            new_column: self.on_new_column,
+            on_delete: self.on_delete,
+            rejects_deletes: false,
+            insert_only: false,
+            history: self.history.clone(),
+        })
+    }
+}
+
+impl ConnectorConfig for MysqlOptions {
+    fn check(&self, problems: &mut ConfigProblems) {
+        let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
+        if let Err(message) = TableNameTemplate::parse(&self.table) {
+            problems.add("/table", message);
+        }
+        check_history(self.history.as_ref(), self.on_delete, problems);
+        // A secret reference is resolved only when the connector opens.
+        let text = self.connection_string.as_ref().and_then(Secret::literal);
+        if let Some(Err(message)) = text.map(parse_url) {
+            problems.add("/connection_string", message);
+        }
+    }
+
+    fn example() -> Value {
+        json!({
+            "host": "db.example.com",
+            "user": "hermod",
+            "password": "${env:DB_PASSWORD}",
+            "dbname": "shop",
+            "sslmode": "verify-full",
+        })
+    }
+}

@@ -1,0 +1,225 @@
+//! Reads table definitions from `information_schema`.
+
+use std::collections::BTreeMap;
+
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    sink::{
+        self,
+        table::{ColumnWritability, SqlTargetTable},
+    },
+};
+use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind};
+
+use super::column_type;
+use crate::{
+    client::{MysqlSession, quote_identifier, quote_literal},
+    error::MysqlSessionError,
+};
+
+/// Describes a table, or returns `None` if it does not exist.
+pub(crate) async fn describe(
+    session: &mut MysqlSession,
+    name: &SqlTableName,
+) -> Result<Option<SqlTargetTable>, ConnectorError> {
+    let schema = match &name.schema {
+        Some(schema) => quote_literal(schema),
+        None => "DATABASE()".to_owned(),
+    };
+    let condition = format!(
+        "TABLE_SCHEMA = {schema} AND TABLE_NAME = {}",
+        quote_literal(&name.table)
+    );
+    let tables = session
+        .rows(&format!(
+            "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, ENGINE, @@lower_case_table_names \
+             FROM information_schema.TABLES WHERE {condition}"
+        ))
+        .await?;
+    // The catalog compares names case-insensitively, but the server may not.
+    let is_match = |found: &String, ignore_case: bool| *found == name.table || ignore_case;
+    let found = tables
+        .iter()
+        .find(|row| is_match(&row.text(1), row.text(4) != "0"));
+    let Some(found) = found else { return Ok(None) };
+    let (schema, table) = (found.text(0), found.text(1));
+    let sql = format!("{}.{}", quote_identifier(&schema), quote_identifier(&table));
+    let engine = found.text(3);
+    if found.text(2) != "BASE TABLE" {
+        let message = format!("`{name}` is not a table");
+        return Err(ConnectorError::new(ErrorKind::Auth, message));
+    }
+    // I3: without transactions, the rows and the committed offset could diverge.
+    if matches!(&*engine, "MyISAM" | "MEMORY" | "Aria" | "CSV" | "ARCHIVE") {
+        let message =
+            format!("table `{name}` uses the {engine} engine, which does not support transactions");
+        let fix = format!("ALTER TABLE {sql} ENGINE = InnoDB");
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix));
+    }
+    let condition = format!(
+        "TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",
+        quote_literal(&schema),
+        quote_literal(&table)
+    );
+    let columns = load_columns(session, &condition).await?;
+    let name = SqlTableName {
+        schema: Some(schema.clone()),
+        table,
+    };
+    let table = SqlTargetTable::new(name, sql, columns);
+    Ok(Some(with_keys(session, table, &condition).await?))
+}
+
+async fn load_columns(
+    session: &mut MysqlSession,
+    condition: &str,
+) -> Result<Vec<sink::table::SqlTableColumn>, MysqlSessionError> {
+    let json_checks = json_constraints(session, condition).await?;
+    let rows = session
+        .rows(&format!(
+            "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, COLUMN_DEFAULT IS NOT NULL, EXTRA, CHARACTER_MAXIMUM_LENGTH, \
+             NUMERIC_PRECISION, NUMERIC_SCALE, CHARACTER_SET_NAME, COLLATION_NAME \
+             FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
+        ))
+        .await?;
+    let column = |row: &crate::client::MysqlTextRow| {
+        let (name, native, extra) = (row.text(0), row.text(1), row.text(4).to_lowercase());
+        let is_json = json_checks.contains(&format!("json_valid(`{name}`)"));
+        let kind = if is_json {
+            ColumnKind::Json
+        } else {
+            column_type::column_kind(&native)
+        };
+        let mut definition = Column::new(name, kind);
+        definition.nullable = row.text(2) == "YES";
+        let size = row.number(5).or(row.number(6));
+        definition.size = size.and_then(|size| u32::try_from(size).ok());
+        if kind == ColumnKind::Decimal {
+            definition.scale = row.number(7).map(|scale| scale as i32);
+        }
+        let set = match (row.text(8), row.text(9)) {
+            (set, _) if set.is_empty() => String::new(),
+            (set, collation) => format!(" CHARACTER SET {set} COLLATE {collation}"),
+        };
+        definition.native = native.clone().into();
+        let mut column = sink::table::SqlTableColumn::new(definition, native + &set);
+        column.has_default = row.text(3) == "1" || extra.contains("auto_increment");
+        if extra.contains("generated") && !extra.contains("default_generated") {
+            column.writability = ColumnWritability::Never;
+        }
+        column
+    };
+    Ok(rows.iter().map(column).collect())
+}
+
+/// Returns the check constraints that identify JSON columns in MariaDB, which stores them as text.
+async fn json_constraints(
+    session: &mut MysqlSession,
+    condition: &str,
+) -> Result<String, MysqlSessionError> {
+    if !session.is_mariadb() {
+        return Ok(String::new());
+    }
+    let condition = condition.replace("TABLE_SCHEMA", "CONSTRAINT_SCHEMA");
+    let sql =
+        format!("SELECT CHECK_CLAUSE FROM information_schema.CHECK_CONSTRAINTS WHERE {condition}");
+    let rows = match session.rows(&sql).await {
+        // Servers before 10.2 have neither this table nor JSON columns. Ignoring any other error
+        // would treat JSON as text.
+        Err(error) if matches!(error.code(), Some(1109 | 1054)) => Vec::new(),
+        rows => rows?,
+    };
+    let clauses: Vec<_> = rows.iter().map(|row| row.text(0)).collect();
+    Ok(clauses.join(" "))
+}
+
+async fn with_keys(
+    session: &mut MysqlSession,
+    mut table: SqlTargetTable,
+    condition: &str,
+) -> Result<SqlTargetTable, ConnectorError> {
+    let rows = session
+        .rows(&format!(
+            "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE = 'YES' OR SUB_PART IS NOT NULL FROM information_schema.STATISTICS \
+             WHERE {condition} AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX"
+        ))
+        .await?;
+    let mut indexes: Vec<(String, Vec<String>, bool)> = Vec::new();
+    for row in &rows {
+        let name = row.text(0);
+        if indexes.last().is_none_or(|(last, ..)| *last != name) {
+            indexes.push((name, Vec::new(), true));
+        }
+        if let Some((_, columns, is_usable_key)) = indexes.last_mut() {
+            columns.push(row.text(1));
+            *is_usable_key &= row.text(2) == "0";
+        }
+    }
+    let key = indexes
+        .iter()
+        .position(|(_, _, is_usable_key)| *is_usable_key);
+    if let Some(at) = key {
+        let (_, columns, _) = indexes.remove(at);
+        table = table.with_key(&columns);
+    }
+    table.unique_indexes = indexes.into_iter().map(|(name, ..)| name).collect();
+    let parents = session
+        .rows(&format!(
+            "SELECT DISTINCT REFERENCED_TABLE_SCHEMA, REFERENCED_TABLE_NAME FROM information_schema.KEY_COLUMN_USAGE \
+             WHERE {condition} AND REFERENCED_TABLE_NAME IS NOT NULL"
+        ))
+        .await?;
+    let parent = |row: &crate::client::MysqlTextRow| {
+        format!(
+            "{}.{}",
+            quote_identifier(&row.text(0)),
+            quote_identifier(&row.text(1))
+        )
+    };
+    table.parents = parents.iter().map(parent).collect();
+    Ok(table)
+}
+
+/// Lists table names with their estimated row counts and sizes in bytes.
+pub(crate) async fn list_tables(
+    session: &mut MysqlSession,
+) -> Result<BTreeMap<(String, String), (Option<u64>, Option<u64>)>, MysqlSessionError> {
+    let rows = session
+        .rows(
+            "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_ROWS, DATA_LENGTH FROM information_schema.TABLES \
+             WHERE TABLE_TYPE = 'BASE TABLE' AND TABLE_SCHEMA = COALESCE(DATABASE(), TABLE_SCHEMA) \
+             AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') \
+             AND TABLE_NAME <> 'hermod_tokens' LIMIT 1000",
+        )
+        .await?;
+    let entry = |row: &crate::client::MysqlTextRow| {
+        ((row.text(0), row.text(1)), (row.number(2), row.number(3)))
+    };
+    Ok(rows.iter().map(entry).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_testkit::MariaDbTestServer;
+    use serde_json::json;
+
+    use super::*;
+    use crate::sink::{MysqlOptions, store::connect};
+
+    #[tokio::test]
+    async fn missing_check_constraints_are_tolerated_only_on_old_servers() {
+        let database = MariaDbTestServer::shared().database();
+        database.sql("CREATE TABLE t (id int PRIMARY KEY, doc json)");
+        let options = json!({"connection_string": database.url()});
+        let options: MysqlOptions = serde_json::from_value(options).unwrap();
+        let (mut session, _) = connect(&options.address().unwrap()).await.unwrap();
+        let condition = "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 't'";
+        let found = json_constraints(&mut session, condition).await.unwrap();
+        assert_eq!(found, "json_valid(`doc`)");
+        // Simulate the error of an old server, then an unrelated error.
+        let older = format!("{condition} AND CONSTRAINT_KIND = 1");
+        assert_eq!(json_constraints(&mut session, &older).await.unwrap(), "");
+        let error = json_constraints(&mut session, "(").await.unwrap_err();
+        assert_eq!(error.code(), Some(1064));
+    }
+}

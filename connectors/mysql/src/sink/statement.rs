@@ -1,0 +1,251 @@
+//! Builds the statements for a write step, split to fit the server's packet size limit.
+
+use hermod_connectors_sql::sink::{
+    coalesce::{SqlStatementKind, SqlWriteStep},
+    history::{self, HistorySqlDialect},
+    table::{SqlTableColumn, SqlTargetTable},
+};
+use hermod_sdk::ColumnKind;
+
+use super::literal::literal;
+use crate::client::quote_identifier;
+
+/// Maximum size of a multi-row statement regardless of the server's limit, since the server holds
+/// it in memory.
+const MAX_STATEMENT_BYTES: usize = 8 << 20;
+
+/// Builds the sequence of statements for one step.
+pub(crate) struct MysqlStatementBuilder<'s, 'a> {
+    step: &'s SqlWriteStep<'a>,
+    /// Maximum statement size that the server accepts, in bytes.
+    max_packet: usize,
+    /// Staging table for steps that need more than one statement.
+    staging: &'s str,
+}
+
+/// A statement with an optional guard query.
+pub(crate) struct GuardedStatement {
+    /// A query that skips the statement if it returns no rows. The server rejects an insert that
+    /// lacks a required column even if it adds no rows.
+    pub(crate) unless_empty: Option<String>,
+    pub(crate) sql: String,
+}
+
+impl From<String> for GuardedStatement {
+    fn from(sql: String) -> Self {
+        Self {
+            unless_empty: None,
+            sql,
+        }
+    }
+}
+
+/// Returns whether a step needs a staging table.
+///
+/// `ON DUPLICATE KEY` matches whichever unique index conflicts first, and requires a value for
+/// every required column even if it only updates.
+pub(crate) fn needs_staging(step: &SqlWriteStep<'_>) -> bool {
+    match step.action {
+        SqlStatementKind::Patch
+        | SqlStatementKind::Update
+        | SqlStatementKind::AddVersion
+        | SqlStatementKind::CloseVersion => true,
+        SqlStatementKind::Upsert => !step.table.unique_indexes.is_empty(),
+        _ => false,
+    }
+}
+
+impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
+    pub(crate) fn new(step: &'s SqlWriteStep<'a>, packet: usize, staging: &'s str) -> Self {
+        Self {
+            step,
+            max_packet: packet,
+            staging,
+        }
+    }
+
+    /// Returns the statements, or the reason a row cannot be written.
+    pub(crate) fn statements(&self) -> Result<Vec<GuardedStatement>, String> {
+        let (step, table) = (self.step, &self.step.table.sql);
+        match step.action {
+            // TRUNCATE would commit the transaction implicitly.
+            SqlStatementKind::Truncate { .. } => Ok(vec![format!("DELETE FROM {table}").into()]),
+            _ if step.rows.is_empty() => Ok(Vec::new()),
+            SqlStatementKind::Delete => {
+                let keys = self.column_names(is_key);
+                self.chunks(&format!("DELETE FROM {table} WHERE ({keys}) IN ("), ")")
+            }
+            SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
+                self.history_statements()
+            }
+            _ if needs_staging(step) => self.staged_statements(),
+            _ => {
+                let head = format!(
+                    "INSERT INTO {table} ({}) VALUES ",
+                    self.column_names(|_| true)
+                );
+                let set =
+                    self.join_columns(", ", is_non_key, |name| format!("{name} = VALUES({name})"));
+                let tail = match (step.action, &*set) {
+                    (SqlStatementKind::Insert, _) => String::new(),
+                    (_, "") => {
+                        let key =
+                            self.join_columns(", ", is_key, |name| format!("{name} = {name}"));
+                        format!(" ON DUPLICATE KEY UPDATE {key}")
+                    }
+                    (_, set) => format!(" ON DUPLICATE KEY UPDATE {set}"),
+                };
+                self.chunks(&head, &tail)
+            }
+        }
+    }
+
+    fn history_statements(&self) -> Result<Vec<GuardedStatement>, String> {
+        let head = format!(
+            "INSERT INTO {} ({}) VALUES ",
+            self.staging,
+            self.column_names(|_| true)
+        );
+        let mut statements = self.chunks(&head, "")?;
+        let rows = MysqlStagedRows {
+            table: self.step.table,
+            rows: format!("{} s", self.staging),
+        };
+        let versions = history::statements(self.step, &rows).unwrap_or_default();
+        statements.extend(versions.into_iter().map(GuardedStatement::from));
+        statements.push(format!("DELETE FROM {}", self.staging).into());
+        Ok(statements)
+    }
+
+    fn staged_statements(&self) -> Result<Vec<GuardedStatement>, String> {
+        let (table, staging) = (&self.step.table.sql, self.staging);
+        let names = self.column_names(|_| true);
+        let mut statements =
+            self.chunks(&format!("INSERT INTO {staging} ({names}) VALUES "), "")?;
+        let equal = self.join_columns(" AND ", is_key, |name| format!("t.{name} = s.{name}"));
+        let set = self.join_columns(", ", is_non_key, |name| format!("t.{name} = s.{name}"));
+        if !set.is_empty() {
+            let update = format!("UPDATE {table} t JOIN {staging} s ON {equal} SET {set}");
+            statements.push(update.into());
+        }
+        if self.step.action != SqlStatementKind::Update {
+            let values = self.join_columns(", ", |_| true, |name| format!("s.{name}"));
+            let missing = self.join_columns(" AND ", is_key, |name| format!("t.{name} IS NULL"));
+            let from = format!("FROM {staging} s LEFT JOIN {table} t ON {equal} WHERE {missing}");
+            statements.push(GuardedStatement {
+                // A non-locking read uses the transaction's snapshot, which may include a row that
+                // another client has since deleted.
+                unless_empty: Some(format!("SELECT 1 {from} LIMIT 1 FOR UPDATE")),
+                sql: format!("INSERT INTO {table} ({names}) SELECT {values} {from}"),
+            });
+        }
+        statements.push(format!("DELETE FROM {staging}").into());
+        Ok(statements)
+    }
+
+    /// Builds statements from `head`, as many rows as fit, and `tail`.
+    fn chunks(&self, head: &str, tail: &str) -> Result<Vec<GuardedStatement>, String> {
+        let table = self.step.table;
+        let mut statements: Vec<GuardedStatement> = Vec::new();
+        let mut sql = head.to_owned();
+        for row in &self.step.rows {
+            let values = self.step.columns.iter();
+            let values = values.map(|at| literal(row[*at], table, &table.columns[*at]));
+            let values = values.collect::<Result<Vec<_>, _>>()?.join(",");
+            let length = sql.len() + values.len() + tail.len() + 3;
+            if sql.len() > head.len() && length > self.max_packet.min(MAX_STATEMENT_BYTES) {
+                statements.push((sql + tail).into());
+                sql = String::from(head);
+            }
+            if head.len() + values.len() + tail.len() + 3 > self.max_packet {
+                let needed = (head.len() + values.len() + tail.len()).next_power_of_two();
+                return Err(format!(
+                    "the row exceeds the server's `max_allowed_packet` of {} bytes; to fix it, \
+                     run: SET GLOBAL max_allowed_packet = {needed}",
+                    self.max_packet
+                ));
+            }
+            if sql.len() > head.len() {
+                sql.push(',');
+            }
+            sql.push('(');
+            sql.push_str(&values);
+            sql.push(')');
+        }
+        statements.push((sql + tail).into());
+        Ok(statements)
+    }
+
+    fn column_names(&self, filter: impl Fn(&SqlTableColumn) -> bool) -> String {
+        self.join_columns(", ", filter, str::to_owned)
+    }
+
+    fn join_columns(
+        &self,
+        separator: &str,
+        filter: impl Fn(&SqlTableColumn) -> bool,
+        render: impl Fn(&str) -> String,
+    ) -> String {
+        let columns = self
+            .step
+            .columns
+            .iter()
+            .map(|at| &self.step.table.columns[*at]);
+        let pieces = columns.filter(|column| filter(column));
+        let pieces = pieces.map(|column| render(&quote_identifier(&column.spec.name)));
+        pieces.collect::<Vec<_>>().join(separator)
+    }
+}
+
+/// SQL dialect for history statements that read their rows from the staging table.
+struct MysqlStagedRows<'a> {
+    table: &'a SqlTargetTable,
+    rows: String,
+}
+
+impl HistorySqlDialect for MysqlStagedRows<'_> {
+    fn name(&self, name: &str) -> String {
+        quote_identifier(name)
+    }
+
+    fn value(&self, at: usize) -> String {
+        format!("s.{}", quote_identifier(&self.table.columns[at].spec.name))
+    }
+
+    fn rows(&self) -> &str {
+        &self.rows
+    }
+
+    fn update(&self, table: &str, set: &[(String, String)], condition: &str) -> String {
+        let set = set
+            .iter()
+            .map(|(name, value)| format!("t.{name} = {value}"));
+        let set = set.collect::<Vec<_>>().join(", ");
+        format!(
+            "UPDATE {table} t JOIN {} ON {condition} SET {set}",
+            self.rows
+        )
+    }
+
+    fn delete(&self, table: &str, condition: &str) -> String {
+        format!("DELETE t FROM {table} t JOIN {} ON {condition}", self.rows)
+    }
+
+    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String {
+        // Compare strings byte by byte, even if the collation treats them as equal.
+        let exact = if column.spec.kind == ColumnKind::Text {
+            "BINARY "
+        } else {
+            ""
+        };
+        format!("NOT ({exact}{one} <=> {exact}{other})")
+    }
+}
+
+fn is_key(column: &SqlTableColumn) -> bool {
+    column.spec.key
+}
+
+fn is_non_key(column: &SqlTableColumn) -> bool {
+    !column.spec.key
+}

@@ -1,0 +1,389 @@
+//! The MySQL backend of the generic SQL sink.
+
+use std::{collections::HashSet, time::Duration};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::offset::LockedSqlOffset;
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    sink::{
+        coalesce::SqlWriteStep,
+        error::{SqlRowRejection, SqlTransactionError},
+        offset_table::{self, SqlTextClient, SqlTextRow},
+        origins::TableOriginSet,
+        store::{SqlSinkConnection, SqlSinkDatabase},
+        table::{ColumnWritability, SqlTargetTable},
+    },
+};
+use hermod_sdk::{
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, fingerprint,
+};
+
+use super::{
+    MysqlOptions,
+    column_type::mysql_type,
+    describe,
+    error::{classify_error, with_hint},
+    statement::{GuardedStatement, MysqlStatementBuilder, needs_staging},
+};
+use crate::{
+    client::{MysqlSession, quote_identifier, quote_literal},
+    config::MysqlConnectOptions,
+    error::MysqlSessionError as Said,
+};
+
+/// Strict mode: no silent truncation of strings or clamping of numbers, and zeros are stored as
+/// given.
+const SQL_MODE: &str =
+    "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION";
+
+/// How long the server keeps an idle connection open, even in the middle of a transaction.
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Connection settings for the target server.
+pub(crate) struct MysqlSinkTarget {
+    address: MysqlConnectOptions,
+    creates_tables: bool,
+}
+
+impl MysqlSinkTarget {
+    pub(crate) fn new(options: &MysqlOptions) -> Result<Self, ConnectorError> {
+        Ok(Self {
+            address: options.address()?,
+            creates_tables: options.create_table,
+        })
+    }
+}
+
+/// A connection. Dropping it closes the socket, which rolls back any open transaction.
+pub(crate) struct MysqlSinkConnection {
+    session: MysqlSession,
+    offset_table: String,
+    /// Maximum statement size that the server accepts, in bytes.
+    max_packet: usize,
+    /// A collation under which all distinct strings compare as different.
+    binary_collation: &'static str,
+    /// Staging tables created in this session.
+    staging: HashSet<String>,
+    is_broken: bool,
+}
+
+/// Connects and configures the session for writing.
+pub(crate) async fn connect(
+    address: &MysqlConnectOptions,
+) -> Result<(MysqlSession, String), ConnectorError> {
+    let mut session = MysqlSession::connect(address).await.map_err(with_hint)?;
+    let mode = format!("SET SESSION sql_mode = '{SQL_MODE}'");
+    session.run(&mode).await?;
+    // I5: closing a suspended owner's connection rolls back its transaction, so that the next owner
+    // can proceed.
+    let idle_seconds = IDLE_TIMEOUT.as_secs();
+    session
+        .run(&format!("SET SESSION wait_timeout = {idle_seconds}"))
+        .await?;
+    let row = session.row("SELECT DATABASE()").await?;
+    let database = row.as_ref().map(|row| row.text(0)).unwrap_or_default();
+    if database.is_empty() {
+        let message = "no database is configured, so the sink cannot store its committed offsets";
+        return Err(ConnectorError::new(ErrorKind::Auth, message)
+            .with_mend("specify a database in `dbname` or in the connection string"));
+    }
+    Ok((session, database))
+}
+
+#[async_trait]
+impl SqlSinkDatabase for MysqlSinkTarget {
+    type Store = MysqlSinkConnection;
+
+    async fn connect(&self) -> Result<MysqlSinkConnection, ConnectorError> {
+        let (mut session, database) = connect(&self.address).await?;
+        let packet = session.row("SELECT @@max_allowed_packet").await?;
+        let packet = packet.and_then(|row| row.number(0)).unwrap_or(1 << 20) as usize;
+        let binary_collation = if session.is_mariadb() {
+            "utf8mb4_nopad_bin"
+        } else {
+            "utf8mb4_0900_bin"
+        };
+        let available = session
+            .row(&format!("SHOW COLLATION LIKE '{binary_collation}'"))
+            .await?;
+        let offset_table = format!("{}.hermod_tokens", quote_identifier(&database));
+        let mut connection = MysqlSinkConnection {
+            session,
+            offset_table,
+            // Leave room for the command byte.
+            max_packet: packet - 1024.min(packet / 2),
+            binary_collation: if available.is_some() {
+                binary_collation
+            } else {
+                "utf8mb4_bin"
+            },
+            staging: HashSet::new(),
+            is_broken: false,
+        };
+        connection.ensure_offset_table(self.creates_tables).await?;
+        Ok(connection)
+    }
+}
+
+/// Returns the statement that creates the offset table.
+pub(crate) fn create_offset_table_sql(offset_table: &str) -> String {
+    let name = "varchar(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL";
+    format!(
+        "CREATE TABLE IF NOT EXISTS {offset_table} (workflow {name}, sink {name}, stream {name}, epoch bigint NOT NULL, \
+         sequence bigint, position longblob, updated_at timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP, \
+         PRIMARY KEY (workflow, sink, stream)) ENGINE = InnoDB"
+    )
+}
+
+impl MysqlSinkConnection {
+    async fn ensure_offset_table(&mut self, creates: bool) -> Result<(), ConnectorError> {
+        let probe = format!("SELECT 1 FROM {} LIMIT 1", self.offset_table);
+        match self.session.rows(&probe).await {
+            Ok(_) => return Ok(()),
+            Err(error) if error.code() == Some(1146) => {}
+            Err(error) => return Err(with_hint(error)),
+        }
+        let sql = create_offset_table_sql(&self.offset_table);
+        if !creates {
+            let message = format!("table {} does not exist", self.offset_table);
+            let fix = format!("set `create_table`, or run: {sql}");
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix));
+        }
+        self.run_ddl(&[sql]).await
+    }
+
+    /// Runs DDL statements.
+    async fn run_ddl(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
+        for sql in statements {
+            let Err(error) = self.run(sql).await else {
+                continue;
+            };
+            match error.code() {
+                // Another node may have just added the same column.
+                Some(1060) => {}
+                // A privilege is missing, at the database, table or global level.
+                Some(1044 | 1142 | 1227) => {
+                    let fix = format!(
+                        "grant the user the missing privilege, or run this as another user: {sql}"
+                    );
+                    return Err(ConnectorError::from(error).with_mend(fix));
+                }
+                _ => return Err(error.into()),
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a potentially slow statement.
+    async fn run(&mut self, sql: &str) -> Result<(), Said> {
+        if self.session.query(sql).await? {
+            while self.session.next_row().await?.is_some() {}
+        }
+        Ok(())
+    }
+
+    async fn write(
+        &mut self,
+        sql: &str,
+        table: Option<&SqlTargetTable>,
+    ) -> Result<(), SqlTransactionError> {
+        self.run(sql).await.map_err(|error| {
+            self.is_broken |= error.code().is_none();
+            classify_error(error, table)
+        })
+    }
+
+    /// Returns whether a locking query returns no rows.
+    async fn is_empty(
+        &mut self,
+        query: &str,
+        table: &SqlTargetTable,
+    ) -> Result<bool, SqlTransactionError> {
+        let rows = self.session.rows(query).await;
+        let rows = rows.map_err(|error| {
+            self.is_broken |= error.code().is_none();
+            classify_error(error, Some(table))
+        })?;
+        Ok(rows.is_empty())
+    }
+
+    /// Creates the staging table for a target table. It is dropped when the session ends.
+    async fn ensure_staging_table(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<String, SqlTransactionError> {
+        let columns = table
+            .columns
+            .iter()
+            .filter(|column| column.writability != ColumnWritability::Never);
+        let columns: Vec<_> = columns
+            .map(|column| {
+                format!(
+                    "{} {} NULL",
+                    quote_identifier(&column.spec.name),
+                    column.type_name
+                )
+            })
+            .collect();
+        let columns = columns.join(", ");
+        // Adding a column requires a new staging table. Hash the definition, since table names are
+        // limited to 64 characters.
+        let definition = format!("{} ({columns})", table.sql);
+        let name = format!("hermod_{:016x}", fingerprint(definition.as_bytes()));
+        let schema = self.offset_table.trim_end_matches("hermod_tokens");
+        let staging = format!("{schema}{}", quote_identifier(&name));
+        if !self.staging.insert(name) {
+            return Ok(staging);
+        }
+        let sql = format!("CREATE TEMPORARY TABLE {staging} ({columns}) ENGINE = InnoDB");
+        self.write(&sql, None).await?;
+        Ok(staging)
+    }
+}
+
+#[async_trait]
+impl SqlTextClient for MysqlSinkConnection {
+    const BEGIN: &'static str = "START TRANSACTION";
+    const LOCK: &'static str = " FOR UPDATE";
+    const ON_CONFLICT_IGNORE: &'static str = "ON DUPLICATE KEY UPDATE stream = VALUES(stream)";
+
+    async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
+        let rows = self.session.rows(sql).await.map_err(|error| {
+            self.is_broken |= error.code().is_none();
+            with_hint(error)
+        })?;
+        let value =
+            |field: Option<&[u8]>| field.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        Ok(rows
+            .iter()
+            .map(|row| row.fields().map(value).collect())
+            .collect())
+    }
+
+    fn literal(&self, text: &str) -> String {
+        quote_literal(text)
+    }
+
+    fn offset_table_name(&self) -> &str {
+        &self.offset_table
+    }
+}
+
+#[async_trait]
+impl SqlSinkConnection for MysqlSinkConnection {
+    fn quoted(&self, name: &str) -> String {
+        quote_identifier(name)
+    }
+
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError> {
+        describe::describe(&mut self.session, name).await
+    }
+
+    async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
+        let types = columns
+            .iter()
+            .map(|column| mysql_type(column, self.binary_collation));
+        let types: Result<_, _> = types.collect();
+        types.map_err(|message| ConnectorError::new(ErrorKind::Auth, message))
+    }
+
+    fn create_table_suffix(&self) -> &'static str {
+        " ENGINE = InnoDB DEFAULT CHARACTER SET utf8mb4"
+    }
+
+    async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError> {
+        let sql = format!(
+            "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = {}",
+            quote_literal(name)
+        );
+        Ok(self.session.row(&sql).await?.is_some())
+    }
+
+    async fn execute_ddl(
+        &mut self,
+        _: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError> {
+        self.run_ddl(statements).await
+    }
+
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        offset_table::acquire(self, cx).await
+    }
+
+    async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
+        offset_table::rewind(self, cx, last).await
+    }
+
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError> {
+        offset_table::record_origins(self, cx, new).await
+    }
+
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        offset_table::begin(self, cx, batch).await
+    }
+
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
+        for step in steps {
+            let staging = if needs_staging(step) && !step.rows.is_empty() {
+                self.ensure_staging_table(step.table).await?
+            } else {
+                String::new()
+            };
+            let script = MysqlStatementBuilder::new(step, self.max_packet, &staging);
+            let statements = script.statements().map_err(|reason| {
+                SqlTransactionError::Rejected(SqlRowRejection {
+                    is_unique_violation: false,
+                    reason,
+                    ambiguous: None,
+                })
+            })?;
+            for GuardedStatement { unless_empty, sql } in statements {
+                if let Some(query) = unless_empty
+                    && self.is_empty(&query, step.table).await?
+                {
+                    continue;
+                }
+                self.write(&sql, Some(step.table)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
+        self.write(sql, None).await
+    }
+
+    async fn commit(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        last: u64,
+        position: Option<&Position>,
+    ) -> Result<(), SqlTransactionError> {
+        let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
+        self.write(&update, None).await?;
+        self.write("COMMIT", None).await
+    }
+
+    fn is_closed(&self) -> bool {
+        self.is_broken
+    }
+
+    async fn close(self) {}
+}

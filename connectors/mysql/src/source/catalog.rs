@@ -1,0 +1,238 @@
+//! Reads current table definitions from `information_schema`.
+
+pub(crate) mod scope;
+
+use std::collections::HashMap;
+
+use super::codec::{
+    column_type::MysqlCdcType,
+    table_map::MappedColumn,
+    value::{
+        BinlogValueEncoding,
+        charset::{MysqlCharset, MysqlCharsets},
+    },
+};
+use crate::{
+    client::{MysqlSession, quote_literal},
+    error::MysqlSessionError,
+};
+use scope::MysqlTableFilter;
+
+/// A table as described by `information_schema`.
+#[derive(Clone, Debug)]
+pub(crate) struct MysqlCatalogTable {
+    pub(crate) database: String,
+    pub(crate) name: String,
+    pub(crate) columns: Vec<MappedColumn>,
+    /// Primary key column names, in key order.
+    pub(crate) key: Vec<String>,
+    /// Definitions of the key columns, in key order. Key values read under a different definition
+    /// are meaningless.
+    pub(crate) key_definitions: Vec<String>,
+    /// Estimated row count.
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+    pub(crate) engine: String,
+    /// Whether the table is system-versioned.
+    pub(crate) is_versioned: bool,
+    /// Columns of unsupported types, with the server's name for each type.
+    pub(crate) unsupported_columns: Vec<(String, String)>,
+}
+
+/// Quotes an identifier with backticks.
+pub(crate) fn quote_identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+impl MysqlCatalogTable {
+    /// Returns the quoted, qualified table name.
+    pub(crate) fn quoted_name(&self) -> String {
+        format!(
+            "{}.{}",
+            quote_identifier(&self.database),
+            quote_identifier(&self.name)
+        )
+    }
+
+    /// Returns whether the storage engine has only table-level locks, so that reads block writers.
+    pub(crate) fn reads_block_writers(&self) -> bool {
+        let engines = ["MyISAM", "MRG_MyISAM", "Aria", "MEMORY", "CSV"];
+        let mut engines = engines.iter();
+        engines.any(|engine| self.engine.eq_ignore_ascii_case(engine))
+    }
+
+    /// Returns the select list whose results [`BinlogValueEncoding::write_text_value`] decodes.
+    pub(crate) fn select_list(&self) -> String {
+        let columns = self.columns.iter().map(|column| match column.kind {
+            // The server prints a FLOAT with only six digits. Multiplying yields full precision.
+            MysqlCdcType::Float | MysqlCdcType::Double => {
+                format!("{} * 1e0", quote_identifier(&column.name))
+            }
+            _ => quote_identifier(&column.name),
+        });
+        columns.collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// Returns the encoding used to decode a type's values from a SELECT result.
+pub(crate) fn text_encoding(kind: &MysqlCdcType) -> BinlogValueEncoding {
+    let labels = Vec::new;
+    match kind {
+        MysqlCdcType::Integer { width, is_unsigned } if *is_unsigned => {
+            BinlogValueEncoding::Unsigned(*width)
+        }
+        MysqlCdcType::Integer { width, .. } => BinlogValueEncoding::Signed(*width),
+        MysqlCdcType::Float => BinlogValueEncoding::Float,
+        MysqlCdcType::Double => BinlogValueEncoding::Double,
+        MysqlCdcType::Decimal {
+            precision: digits,
+            scale: places,
+        } => BinlogValueEncoding::Decimal(*digits, *places),
+        MysqlCdcType::Year => BinlogValueEncoding::Year,
+        MysqlCdcType::Date => BinlogValueEncoding::Date,
+        MysqlCdcType::Time(digits) => BinlogValueEncoding::Time(*digits),
+        MysqlCdcType::DateTime(digits) => BinlogValueEncoding::DateTime(*digits),
+        MysqlCdcType::Timestamp(digits) => BinlogValueEncoding::Timestamp(*digits),
+        MysqlCdcType::Bit(bits) => BinlogValueEncoding::Bits(bits.div_ceil(8)),
+        MysqlCdcType::Enum(_) => BinlogValueEncoding::Enum(1, labels()),
+        MysqlCdcType::Set(_) => BinlogValueEncoding::Set(1, labels()),
+        MysqlCdcType::Char(_) | MysqlCdcType::Varchar(_) | MysqlCdcType::Text(_) => {
+            BinlogValueEncoding::Text(1, MysqlCharset::Utf8)
+        }
+        MysqlCdcType::Binary(_)
+        | MysqlCdcType::Varbinary(_)
+        | MysqlCdcType::Blob(_)
+        | MysqlCdcType::Geometry
+        | MysqlCdcType::Vector => BinlogValueEncoding::Bytes(1, 0),
+        MysqlCdcType::Json => BinlogValueEncoding::Json(4),
+        MysqlCdcType::Uuid => BinlogValueEncoding::Uuid,
+        MysqlCdcType::Inet6 => BinlogValueEncoding::Inet6,
+        MysqlCdcType::Inet4 => BinlogValueEncoding::Inet4,
+    }
+}
+
+/// Returns the tables in scope, sorted by name.
+pub(crate) async fn list_tables(
+    session: &mut MysqlSession,
+    scope: &MysqlTableFilter,
+    charsets: &MysqlCharsets,
+) -> Result<Vec<MysqlCatalogTable>, MysqlSessionError> {
+    loop {
+        // A table may be renamed or get a new key between two queries.
+        if let Some(found) = try_list_tables(session, scope, charsets).await? {
+            return Ok(found);
+        }
+    }
+}
+
+/// Returns `None` if a primary key changed while the catalog was being read.
+async fn try_list_tables(
+    session: &mut MysqlSession,
+    scope: &MysqlTableFilter,
+    charsets: &MysqlCharsets,
+) -> Result<Option<Vec<MysqlCatalogTable>>, MysqlSessionError> {
+    let databases = scope.databases();
+    let databases: Vec<String> = databases.iter().map(|name| quote_literal(name)).collect();
+    let schema_filter = if databases.is_empty() {
+        "TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')"
+            .to_owned()
+    } else {
+        format!("TABLE_SCHEMA IN ({})", databases.join(", "))
+    };
+    let sql = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_ROWS, DATA_LENGTH, ENGINE, TABLE_TYPE \
+         FROM information_schema.TABLES WHERE {schema_filter} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')"
+    );
+    let mut found = HashMap::new();
+    for row in session.rows(&sql).await? {
+        let table = MysqlCatalogTable {
+            database: row.text(0),
+            name: row.text(1),
+            columns: Vec::new(),
+            key: Vec::new(),
+            key_definitions: Vec::new(),
+            rows: row.number(2).unwrap_or(0),
+            bytes: row.number(3).unwrap_or(0),
+            engine: row.text(4),
+            is_versioned: row.text(5) == "SYSTEM VERSIONED",
+            unsupported_columns: Vec::new(),
+        };
+        if scope.contains(&table.database, &table.name) {
+            found.insert((table.database.clone(), table.name.clone()), table);
+        }
+    }
+    let keys = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS \
+         WHERE {schema_filter} AND INDEX_NAME = 'PRIMARY' ORDER BY TABLE_SCHEMA, TABLE_NAME, SEQ_IN_INDEX"
+    );
+    let before = session.rows(&keys).await?;
+    for row in &before {
+        if let Some(table) = found.get_mut(&(row.text(0), row.text(1))) {
+            table.key.push(row.text(2));
+        }
+    }
+    load_columns(session, &schema_filter, charsets, &mut found).await?;
+    if session.rows(&keys).await? != before {
+        return Ok(None);
+    }
+    // A table without columns was just dropped.
+    let exists = |found: &MysqlCatalogTable| {
+        !found.columns.is_empty() || !found.unsupported_columns.is_empty()
+    };
+    let mut found: Vec<MysqlCatalogTable> = found.into_values().filter(exists).collect();
+    found.sort_by(|a, b| (&a.database, &a.name).cmp(&(&b.database, &b.name)));
+    Ok(Some(found))
+}
+
+/// Loads the columns of tables whose keys are already loaded.
+async fn load_columns(
+    session: &mut MysqlSession,
+    schema_filter: &str,
+    charsets: &MysqlCharsets,
+    found: &mut HashMap<(String, String), MysqlCatalogTable>,
+) -> Result<(), MysqlSessionError> {
+    let sql = format!(
+        "SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, CHARACTER_SET_NAME, COLLATION_NAME \
+         FROM information_schema.COLUMNS WHERE {schema_filter} ORDER BY ORDINAL_POSITION"
+    );
+    for row in session.rows(&sql).await? {
+        let Some(table) = found.get_mut(&(row.text(0), row.text(1))) else {
+            continue;
+        };
+        let (name, native, set) = (row.text(2), row.text(3), row.text(5));
+        if let Some(nth) = table.key.iter().position(|column| *column == name) {
+            table.key_definitions.resize(table.key.len(), String::new());
+            table.key_definitions[nth] = format!("{name} {native} {}", row.text(6));
+        }
+        let is_charset_supported = set.is_empty() || charsets.by_name(&set).is_some();
+        match MysqlCdcType::parse(&native).filter(|_| is_charset_supported) {
+            Some(kind) => table.columns.push(MappedColumn {
+                encoding: text_encoding(&kind),
+                is_key: table.key.contains(&name),
+                is_nullable: row.text(4) == "YES",
+                name,
+                kind,
+            }),
+            None => table.unsupported_columns.push((name, native)),
+        }
+    }
+    Ok(())
+}
+
+/// Returns the columns of a table that the binlog records as plain binary although they have a more
+/// specific type.
+pub(crate) async fn binary_backed_columns(
+    session: &mut MysqlSession,
+    (database, table): (&str, &str),
+) -> Result<HashMap<String, MysqlCdcType>, MysqlSessionError> {
+    let sql = format!(
+        "SELECT COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = {} \
+         AND TABLE_NAME = {} AND DATA_TYPE IN ('uuid', 'inet6', 'inet4')",
+        quote_literal(database),
+        quote_literal(table)
+    );
+    let rows = session.rows(&sql).await?;
+    let column =
+        |row: &crate::client::MysqlTextRow| Some((row.text(0), MysqlCdcType::parse(&row.text(1))?));
+    Ok(rows.iter().filter_map(column).collect())
+}

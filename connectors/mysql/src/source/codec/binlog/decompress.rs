@@ -1,0 +1,145 @@
+//! Decompression of MariaDB row and query events, MariaDB columns, and MySQL transaction payloads.
+
+use std::io::{BufRead, BufReader, Cursor, Read as _};
+
+use bytes::Bytes;
+use flate2::read::{DeflateDecoder, ZlibDecoder};
+
+use super::{BinlogParseError, bytes::BinlogCursor, event::BinlogEvent};
+
+const TRANSACTION: &str = "a compressed transaction";
+/// Maximum decompressed size in bytes, equal to the server's maximum packet size.
+const MAX_DECOMPRESSED_BYTES: u64 = 1 << 30;
+
+/// Decompresses the rows or statement text of a MariaDB event.
+///
+/// Source: MariaDB, `sql/log_event.cc`, "Compressed Record". The header byte has its high bit set,
+/// the algorithm (0 = zlib) in the next three bits, and the size of the length field in the low
+/// three. The big-endian length and the compressed data follow.
+pub(crate) fn event(compressed: &[u8]) -> Result<Vec<u8>, BinlogParseError> {
+    const WHAT: &str = "a compressed event";
+    let mut compressed = BinlogCursor::new(compressed, WHAT);
+    let header = compressed.u8()?;
+    if header & 0xf0 != 0x80 {
+        return Err(BinlogParseError::Decompression(WHAT));
+    }
+    let length = compressed.uint_be(usize::from(header & 7))?;
+    read_exact_length(ZlibDecoder::new(compressed.rest), length, WHAT)
+}
+
+/// Decompresses the value of a MariaDB compressed column. Values too short to compress start with a
+/// zero byte.
+///
+/// Source: MariaDB, `sql/field_comp.cc`. The header byte holds the algorithm (8 = zlib) in its high
+/// four bits, then a flag for raw deflate without the zlib wrapper, then the size of the big-endian
+/// length field.
+pub(crate) fn column(compressed: &[u8]) -> Result<Option<Vec<u8>>, BinlogParseError> {
+    const WHAT: &str = "a compressed column";
+    let mut compressed = BinlogCursor::new(compressed, WHAT);
+    let Ok(header) = compressed.u8() else {
+        // An empty value has no header byte.
+        return Ok(None);
+    };
+    if header == 0 {
+        return Ok(None);
+    }
+    if header & 0xf0 != 0x80 {
+        return Err(BinlogParseError::Decompression(WHAT));
+    }
+    let length = compressed.uint_be(usize::from(header & 7))?;
+    if header & 8 == 0 {
+        return read_exact_length(ZlibDecoder::new(compressed.rest), length, WHAT).map(Some);
+    }
+    read_exact_length(DeflateDecoder::new(compressed.rest), length, WHAT).map(Some)
+}
+
+fn read_exact_length(
+    reader: impl std::io::Read,
+    length: u64,
+    what: &'static str,
+) -> Result<Vec<u8>, BinlogParseError> {
+    if length > MAX_DECOMPRESSED_BYTES {
+        return Err(BinlogParseError::Decompression(what));
+    }
+    let mut bytes = Vec::with_capacity(length as usize);
+    let read = reader.take(length + 1).read_to_end(&mut bytes);
+    match read {
+        Ok(read) if read as u64 == length => Ok(bytes),
+        _ => Err(BinlogParseError::Decompression(what)),
+    }
+}
+
+/// Maximum size of an event in a compressed transaction, equal to the server's limit.
+const MAX_EVENT_BYTES: usize = 1 << 30;
+
+/// A transaction that MySQL logged as a single payload event. It is decompressed one event at a
+/// time because it may not fit in memory.
+pub(crate) struct CompressedTransaction {
+    events: Box<dyn BufRead + Send>,
+}
+
+impl CompressedTransaction {
+    /// Parses the payload header and sets up decompression.
+    ///
+    /// Source: MySQL, `Transaction_payload_event`. Type-length-value fields, terminated by type 0,
+    /// precede the compressed data. Type 1 is the compressed size, 2 the algorithm (0 = zstd, 255 =
+    /// none), and 3 the uncompressed size.
+    pub(crate) fn read(body: &Bytes) -> Result<Self, BinlogParseError> {
+        let mut header = BinlogCursor::new(body, TRANSACTION);
+        let (mut length, mut method) = (None, 0);
+        loop {
+            let field = header.length()?;
+            if field == 0 {
+                break;
+            }
+            let size = header.length()?;
+            let mut value = BinlogCursor::new(header.take(size)?, TRANSACTION);
+            match field {
+                1 => length = Some(value.length()?),
+                2 => method = value.length()?,
+                _ => {}
+            }
+        }
+        let compressed = header.take(length.unwrap_or(header.rest.len()))?;
+        let compressed = Cursor::new(body.slice_ref(compressed));
+        let events: Box<dyn BufRead + Send> = match method {
+            0 => {
+                let decoder = zstd::stream::read::Decoder::with_buffer(compressed);
+                let decoder = decoder.map_err(|_| BinlogParseError::Decompression(TRANSACTION))?;
+                Box::new(BufReader::new(decoder))
+            }
+            255 => Box::new(compressed),
+            _ => return Err(BinlogParseError::Decompression(TRANSACTION)),
+        };
+        Ok(Self { events })
+    }
+
+    /// Decompresses the next event, or returns `None` after the last one. These events have no
+    /// checksum or binlog position.
+    pub(crate) fn next_event(&mut self) -> Result<Option<BinlogEvent>, BinlogParseError> {
+        const HEADER_LEN: usize = 19;
+        let corrupt = |_| BinlogParseError::Decompression(TRANSACTION);
+        if self.events.fill_buf().map_err(corrupt)?.is_empty() {
+            return Ok(None);
+        }
+        let mut event = vec![0; HEADER_LEN];
+        self.events.read_exact(&mut event).map_err(corrupt)?;
+        let size = u32::from_le_bytes([event[9], event[10], event[11], event[12]]) as usize;
+        let rest = size
+            .checked_sub(HEADER_LEN)
+            .filter(|_| size <= MAX_EVENT_BYTES);
+        let rest = rest.ok_or(BinlogParseError::Truncated(
+            "an event in a compressed transaction",
+        ))?;
+        // Do not preallocate: the length may be corrupt.
+        let read = (&mut self.events).take(rest as u64).read_to_end(&mut event);
+        if read.map_err(corrupt)? < rest {
+            return Err(BinlogParseError::Truncated(
+                "an event in a compressed transaction",
+            ));
+        }
+        let mut event = BinlogEvent::parse_without_checksum(&Bytes::from(event))?;
+        event.end = None;
+        Ok(Some(event))
+    }
+}

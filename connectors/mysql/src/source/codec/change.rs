@@ -1,0 +1,144 @@
+//! Converts row changes to messages.
+
+use std::{io::Write as _, ops::Range};
+
+use bytes::Bytes;
+use hermod_sdk::{Message, Operation, Payload, RowMetadata, Text};
+
+use super::{
+    binlog::{
+        BinlogParseError,
+        bytes::BinlogCursor,
+        event::{RowsEvent, RowsEventKind},
+    },
+    table::{JsonRowImage, JsonValueSpan, MysqlCapturedTable},
+};
+
+/// Maximum preallocation in bytes, so that small rows following a large one do not pin a large
+/// buffer.
+const MAX_PREALLOCATED_BYTES: usize = 64 << 10;
+
+/// Serializes the rows of one event into a single buffer that the resulting messages share.
+#[derive(Default)]
+pub(crate) struct RowMessageBuilder {
+    out: Vec<u8>,
+    pending: Vec<SerializedRowParts>,
+    before: JsonRowImage,
+    after: JsonRowImage,
+    /// Length of the previous buffer.
+    last_length: usize,
+}
+
+/// A message whose fields have been written to the buffer.
+struct SerializedRowParts {
+    operation: Operation,
+    id: Range<usize>,
+    key: JsonValueSpan,
+    payload: Range<usize>,
+    before: JsonValueSpan,
+    row: Option<RowMetadata>,
+}
+
+impl RowMessageBuilder {
+    /// Serializes the rows of an event. Each message ID is `name` followed by the message index.
+    pub(crate) fn push_event(
+        &mut self,
+        table: &MysqlCapturedTable,
+        rows: &RowsEvent<'_>,
+        images: &[u8],
+        (name, index): (&str, &mut u64),
+    ) -> Result<(), BinlogParseError> {
+        self.out
+            .reserve(self.last_length.min(MAX_PREALLOCATED_BYTES));
+        let mut reader = BinlogCursor::new(images, "a row");
+        while !reader.rest.is_empty() {
+            let (out, before, after) = (&mut self.out, &mut self.before, &mut self.after);
+            match rows.change {
+                RowsEventKind::Write => {
+                    table.write(out, after, (&mut reader, rows.present), None)?;
+                    self.add_pending(table, Operation::Create, (name, index));
+                }
+                RowsEventKind::Delete => {
+                    table.write(out, before, (&mut reader, rows.present), None)?;
+                    self.add_pending(table, Operation::Delete, (name, index));
+                }
+                RowsEventKind::Update => {
+                    table.write(out, before, (&mut reader, rows.present), None)?;
+                    let fields = (&mut reader, rows.present_after);
+                    table.write(out, after, fields, Some(before))?;
+                    if table.key_differs(out, before, after) {
+                        // Consumers that store rows by key need a delete for the old key.
+                        self.add_pending(table, Operation::Delete, (name, index));
+                        self.add_pending(table, Operation::Create, (name, index));
+                    } else {
+                        self.add_pending(table, Operation::Update, (name, index));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Serializes one row of a SELECT result.
+    pub(crate) fn push_text_row<'a>(
+        &mut self,
+        table: &MysqlCapturedTable,
+        fields: impl Iterator<Item = Option<&'a [u8]>>,
+        (name, index): (&str, &mut u64),
+    ) -> Result<(), BinlogParseError> {
+        table.write_text(&mut self.out, &mut self.after, fields)?;
+        self.add_pending(table, Operation::Snapshot, (name, index));
+        Ok(())
+    }
+
+    fn add_pending(
+        &mut self,
+        table: &MysqlCapturedTable,
+        operation: Operation,
+        (name, index): (&str, &mut u64),
+    ) {
+        let image = match operation {
+            Operation::Delete => &self.before,
+            _ => &self.after,
+        };
+        let key = table.write_key(&mut self.out, image);
+        let start = self.out.len();
+        // Writing to a `Vec` cannot fail.
+        write!(self.out, "{name}:{index}").ok();
+        *index += 1;
+        self.pending.push(SerializedRowParts {
+            operation,
+            id: start..self.out.len(),
+            key,
+            payload: image.range.clone(),
+            before: match operation {
+                Operation::Update | Operation::Delete => Some(self.before.range.clone()),
+                _ => None,
+            },
+            row: table.row_override(image),
+        });
+    }
+
+    /// Builds messages from the serialized rows.
+    pub(crate) fn finish(
+        &mut self,
+        table: &MysqlCapturedTable,
+        time_ms: Option<i64>,
+    ) -> impl Iterator<Item = Message> {
+        self.last_length = self.out.len();
+        let block = Bytes::from(std::mem::take(&mut self.out));
+        self.pending.drain(..).map(move |draft| {
+            let mut message = table.template.clone();
+            message.id = Text::try_from(block.slice(draft.id)).unwrap_or_default();
+            message.operation = draft.operation;
+            message.key = draft.key.map(|key| block.slice(key));
+            message.payload = Payload::from(block.slice(draft.payload));
+            message.before = draft.before.map(|before| block.slice(before));
+            message.event_time_ms = time_ms;
+            if draft.row.is_some() {
+                message.set_row(draft.row);
+            }
+            message
+        })
+    }
+}

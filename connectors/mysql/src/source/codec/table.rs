@@ -1,0 +1,245 @@
+//! Serializes the rows of a captured table as JSON.
+
+use std::{ops::Range, sync::Arc};
+
+use hermod_sdk::{Message, RowMetadata, RowSchema, Text};
+
+use super::{
+    binlog::{BinlogParseError, bytes::BinlogCursor},
+    table_map::MappedColumn,
+    value::{BinlogValueEncoding, write_json_string},
+};
+
+/// A captured table and the state that its messages share.
+pub(crate) struct MysqlCapturedTable {
+    pub(crate) database: Text,
+    pub(crate) name: Text,
+    pub(crate) columns: Vec<JsonColumnWriter>,
+    /// Indexes of the key columns, in key order.
+    pub(crate) key: Vec<usize>,
+    pub(crate) shape: Arc<RowSchema>,
+    /// Template for the table's messages.
+    pub(crate) template: Message,
+}
+
+/// Precomputed state for serializing a column.
+pub(crate) struct JsonColumnWriter {
+    /// The column name as a JSON field prefix: `,"name":`.
+    prefix: Box<[u8]>,
+    encoding: BinlogValueEncoding,
+}
+
+/// Byte range of a column value in the output buffer, or `None` if the row omits the column.
+pub(crate) type JsonValueSpan = Option<Range<usize>>;
+
+/// A row serialized as JSON.
+#[derive(Default)]
+pub(crate) struct JsonRowImage {
+    pub(crate) range: Range<usize>,
+    pub(crate) spans: Vec<JsonValueSpan>,
+    /// Columns that hold a JSON `null`, as opposed to SQL NULL.
+    pub(crate) json_nulls: Vec<u16>,
+    /// Whether all columns are present.
+    pub(crate) is_complete: bool,
+}
+
+impl MysqlCapturedTable {
+    pub(crate) fn new(database: &str, name: &str, columns: Vec<MappedColumn>) -> Self {
+        let shape = RowSchema::new(
+            columns
+                .iter()
+                .map(|column| {
+                    column
+                        .kind
+                        .column(&*column.name, column.is_key, column.is_nullable)
+                })
+                .collect(),
+        );
+        let key = (0..columns.len())
+            .filter(|at| columns[*at].is_key)
+            .collect();
+        let columns = columns.into_iter().map(|column| {
+            let mut label = vec![b','];
+            write_json_string(&mut label, column.name.as_bytes());
+            label.push(b':');
+            JsonColumnWriter {
+                prefix: label.into(),
+                encoding: column.encoding,
+            }
+        });
+        let (database, name) = (Text::from(database), Text::from(name));
+        let mut message = Message::new(Text::new(), hermod_sdk::Payload::absent())
+            .with_table(name.clone())
+            .with_row(RowMetadata::new(Arc::clone(&shape)));
+        message.database = database.clone();
+        Self {
+            columns: columns.collect(),
+            key,
+            shape,
+            template: message,
+            database,
+            name,
+        }
+    }
+
+    /// Serializes a binlog row image. Columns that it omits are copied from `earlier`, the before
+    /// image.
+    #[inline]
+    pub(crate) fn write(
+        &self,
+        out: &mut Vec<u8>,
+        image: &mut JsonRowImage,
+        (reader, present): (&mut BinlogCursor<'_>, &[u8]),
+        earlier: Option<&JsonRowImage>,
+    ) -> Result<(), BinlogParseError> {
+        image.begin(out.len());
+        let count: u32 = present.iter().map(|byte| byte.count_ones()).sum();
+        let nulls = reader.take((count as usize).div_ceil(8))?;
+        image.is_complete = count as usize == self.columns.len();
+        let mut nth = 0;
+        for (at, column) in self.columns.iter().enumerate() {
+            let is_present = image.is_complete || present[at / 8] >> (at % 8) & 1 == 1;
+            if !is_present {
+                image.copy(
+                    out,
+                    &column.prefix,
+                    earlier.and_then(|earlier| earlier.spans[at].clone()),
+                );
+                continue;
+            }
+            let is_null = nulls[nth / 8] >> (nth % 8) & 1 == 1;
+            nth += 1;
+            out.extend_from_slice(&column.prefix);
+            let start = out.len();
+            if is_null {
+                out.extend_from_slice(b"null");
+            } else if column.encoding.write_binlog_value(out, reader)? {
+                image.json_nulls.push(at as u16);
+            }
+            image.spans.push(Some(start..out.len()));
+        }
+        image.end(out);
+        Ok(())
+    }
+
+    /// Serializes a row from a SELECT of all columns.
+    pub(crate) fn write_text<'a>(
+        &self,
+        out: &mut Vec<u8>,
+        image: &mut JsonRowImage,
+        fields: impl Iterator<Item = Option<&'a [u8]>>,
+    ) -> Result<(), BinlogParseError> {
+        image.begin(out.len());
+        for (at, (column, field)) in self.columns.iter().zip(fields).enumerate() {
+            out.extend_from_slice(&column.prefix);
+            let start = out.len();
+            match field {
+                None => out.extend_from_slice(b"null"),
+                Some(text) if column.encoding.write_text_value(out, text) => {
+                    image.json_nulls.push(at as u16);
+                }
+                Some(_) => {}
+            }
+            image.spans.push(Some(start..out.len()));
+        }
+        image.is_complete = image.spans.len() == self.columns.len();
+        image.end(out);
+        if image.is_complete {
+            Ok(())
+        } else {
+            Err(BinlogParseError::Truncated("a table row"))
+        }
+    }
+
+    /// Returns the row's metadata if it differs from the table's shared default.
+    pub(crate) fn row_override(&self, image: &JsonRowImage) -> Option<RowMetadata> {
+        if image.is_complete && image.json_nulls.is_empty() {
+            return None;
+        }
+        let absent = image.spans.iter().enumerate();
+        let absent = absent.filter(|(_, span)| span.is_none());
+        let row = RowMetadata::new(Arc::clone(&self.shape))
+            .with_unchanged(absent.map(|(at, _)| at as u16))
+            .with_json_nulls(image.json_nulls.iter().copied());
+        Some(row)
+    }
+
+    /// Returns whether the key differs between two images. Omitted columns count as unchanged.
+    pub(crate) fn key_differs(
+        &self,
+        out: &[u8],
+        before: &JsonRowImage,
+        after: &JsonRowImage,
+    ) -> bool {
+        self.key.iter().any(|at| {
+            let text = |image: &JsonRowImage| Some(&out[image.spans[*at].clone()?]);
+            matches!((text(before), text(after)), (Some(a), Some(b)) if a != b)
+        })
+    }
+
+    /// Returns the span of the row's key. A single-column key is reused in place, and a composite
+    /// key is written as an array.
+    pub(crate) fn write_key(&self, out: &mut Vec<u8>, image: &JsonRowImage) -> JsonValueSpan {
+        if let [only] = self.key[..] {
+            let span = image.spans[only].clone()?;
+            let value = &out[span.clone()];
+            if value.first() != Some(&b'"') {
+                return Some(span);
+            }
+            if !value.contains(&b'\\') {
+                return Some(span.start + 1..span.end - 1);
+            }
+            // The value was just serialized as JSON.
+            let text: String = serde_json::from_slice(value).unwrap_or_default();
+            let start = out.len();
+            out.extend_from_slice(text.as_bytes());
+            return Some(start..out.len());
+        }
+        if self.key.is_empty() || self.key.iter().any(|at| image.spans[*at].is_none()) {
+            return None;
+        }
+        let start = out.len();
+        for (nth, span) in self
+            .key
+            .iter()
+            .filter_map(|at| image.spans[*at].clone())
+            .enumerate()
+        {
+            out.push(if nth == 0 { b'[' } else { b',' });
+            out.extend_from_within(span);
+        }
+        out.push(b']');
+        Some(start..out.len())
+    }
+}
+
+impl JsonRowImage {
+    #[inline]
+    fn begin(&mut self, at: usize) {
+        self.range = at..at;
+        self.spans.clear();
+        self.json_nulls.clear();
+    }
+
+    /// Copies a value from another image.
+    #[cold]
+    fn copy(&mut self, out: &mut Vec<u8>, label: &[u8], value: JsonValueSpan) {
+        self.spans.push(value.map(|value| {
+            out.extend_from_slice(label);
+            let start = out.len();
+            out.extend_from_within(value);
+            start..out.len()
+        }));
+    }
+
+    /// Replaces the leading comma with an opening brace and closes the object.
+    #[inline]
+    fn end(&mut self, out: &mut Vec<u8>) {
+        match out.get_mut(self.range.start) {
+            Some(comma) => *comma = b'{',
+            None => out.push(b'{'),
+        }
+        out.push(b'}');
+        self.range.end = out.len();
+    }
+}

@@ -1,0 +1,211 @@
+//! Configuration for the `mysql_cdc` source.
+
+use std::{path::PathBuf, time::Duration};
+
+use hermod_connectors_kit::connection::{
+    access::{TlsSettings, check_transport},
+    proxy::ProxySettings,
+};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, Secret};
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::catalog::scope::MysqlTableFilter;
+use crate::config::{MysqlConnectOptions, MysqlConnectParams, MysqlTlsMode, parse_url};
+
+/// Where the source starts on its first run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum MysqlSnapshot {
+    /// Take an initial snapshot of existing rows, and stream all changes.
+    #[default]
+    Initial,
+    /// Stream only new changes.
+    Never,
+    /// Stream all changes still available in the binlog.
+    Log,
+}
+
+/// Configuration for the `mysql_cdc` source.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(transform = add_aliases)]
+#[non_exhaustive]
+#[schemars(rename = "MysqlCaptureConfig")]
+pub struct MysqlCdcConfig {
+    /// The connection URL, in the form `mysql://user:password@host:3306/database`. Individual
+    /// options override the corresponding parts of the URL.
+    #[serde(default, alias = "uri", alias = "url")]
+    pub connection_string: Option<Secret>,
+    /// The host name, IP address, or Unix socket path of the server. Defaults to `localhost`.
+    #[serde(default)]
+    pub host: Option<String>,
+    /// The server port. Defaults to 3306.
+    #[serde(default)]
+    #[schemars(range(min = 1))]
+    pub port: Option<u16>,
+    /// The user to connect as. Requires the SELECT, REPLICATION SLAVE and REPLICATION CLIENT
+    /// privileges.
+    #[serde(default, alias = "username")]
+    pub user: Option<String>,
+    /// The user's password.
+    #[serde(default)]
+    pub password: Option<Secret>,
+    /// The default database for unqualified table names.
+    #[serde(default)]
+    pub dbname: Option<String>,
+    /// The TLS mode. Defaults to `prefer` unless set in the connection string. Only `verify-full`
+    /// protects against server impersonation.
+    #[serde(default)]
+    pub sslmode: Option<MysqlTlsMode>,
+    /// Path to a PEM file of CA certificates used to verify the server, instead of the system trust
+    /// store.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub sslrootcert: Option<PathBuf>,
+    /// TLS settings: a client certificate, for users that authenticate with one, and CA
+    /// certificates, which can also be set with `sslrootcert`.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub tls: Option<TlsSettings>,
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub proxy: Option<ProxySettings>,
+    /// The tables to capture, as `database.table`, `database.*`, or `table` if `dbname` is set. If
+    /// empty, all tables in `dbname` are captured, or all tables on the server if that is unset.
+    #[serde(default)]
+    #[schemars(example = ["shop.orders"])]
+    pub tables: Vec<String>,
+    /// Where to start on the first run: `initial` takes a snapshot of existing rows, `never`
+    /// streams only new changes, and `log` streams all changes still available in the binlog.
+    #[serde(default)]
+    pub snapshot: MysqlSnapshot,
+    /// The server ID that this source uses to register as a replica. Defaults to a value derived
+    /// from the workflow and source names.
+    #[serde(default)]
+    #[schemars(range(min = 1), extend("x-advanced" = true))]
+    pub server_id: Option<u32>,
+    /// The number of connections used to read the snapshot.
+    #[serde(default = "default_snapshot_connections")]
+    #[schemars(range(min = 1, max = 32), extend("x-advanced" = true))]
+    pub snapshot_connections: u16,
+    /// The timeout for connecting and for short queries, in milliseconds.
+    #[serde(default = "default_connect_timeout_ms")]
+    #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub connect_timeout_ms: u64,
+}
+
+fn default_snapshot_connections() -> u16 {
+    2
+}
+
+fn default_connect_timeout_ms() -> u64 {
+    10_000
+}
+
+/// Adds the option aliases used by the Go version of Hermod to the schema.
+fn add_aliases(schema: &mut Schema) {
+    let Some(Value::Object(fields)) = schema.get_mut("properties") else {
+        return;
+    };
+    for (name, alias) in [
+        ("connection_string", "uri"),
+        ("connection_string", "url"),
+        ("user", "username"),
+    ] {
+        if let Some(mut field) = fields.get(name).cloned() {
+            field["description"] = format!("Alias for `{name}`.").into();
+            field["x-advanced"] = true.into();
+            fields.insert(alias.to_owned(), field);
+        }
+    }
+}
+
+impl MysqlCdcConfig {
+    /// Creates a default configuration that captures the given tables from the local server.
+    pub fn new(tables: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self {
+            connection_string: None,
+            host: None,
+            port: None,
+            user: None,
+            password: None,
+            dbname: None,
+            sslmode: None,
+            sslrootcert: None,
+            tls: None,
+            proxy: None,
+            tables: tables.into_iter().map(Into::into).collect(),
+            snapshot: MysqlSnapshot::default(),
+            server_id: None,
+            snapshot_connections: default_snapshot_connections(),
+            connect_timeout_ms: default_connect_timeout_ms(),
+        }
+    }
+
+    /// Resolves secrets and loads the configured certificates.
+    pub(crate) fn address(&self) -> Result<MysqlConnectOptions, ConnectorError> {
+        let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
+        let parts = MysqlConnectParams {
+            url: resolved(&self.connection_string)?,
+            host: self.host.clone(),
+            port: self.port,
+            user: self.user.clone(),
+            password: resolved(&self.password)?,
+            database: self.dbname.clone(),
+            mode: self.sslmode,
+            ca_file: self.sslrootcert.clone(),
+            tls: self.tls.clone().unwrap_or_default(),
+            proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
+        };
+        MysqlConnectOptions::from_params(parts, Duration::from_millis(self.connect_timeout_ms))
+    }
+
+    /// Returns the tables to capture. `database` is the connection's default database.
+    pub(crate) fn scope(&self, database: Option<&str>) -> Result<MysqlTableFilter, ConnectorError> {
+        MysqlTableFilter::parse(&self.tables, database).map_err(|error| {
+            ConnectorError::new(hermod_sdk::ErrorKind::Internal, error.to_string())
+        })
+    }
+}
+
+impl ConnectorConfig for MysqlCdcConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
+        let literal = self
+            .connection_string
+            .as_ref()
+            .map(|text| (text, text.literal()));
+        // A secret reference is resolved only when the source opens, and its value may include a
+        // database.
+        let mut may_have_database = false;
+        match literal {
+            Some((_, Some(text))) => match parse_url(text) {
+                Ok(url) => may_have_database = url.path().len() > 1,
+                Err(message) => problems.add("/connection_string", message),
+            },
+            Some((_, None)) => may_have_database = true,
+            None => {}
+        }
+        let database = self.dbname.as_deref().or(may_have_database.then_some("?"));
+        for (at, table) in self.tables.iter().enumerate() {
+            if let Err(error) = MysqlTableFilter::parse(std::slice::from_ref(table), database) {
+                problems.add(format!("/tables/{at}"), error.to_string());
+            }
+        }
+    }
+
+    fn example() -> Value {
+        json!({
+            "host": "db.example.com",
+            "user": "hermod",
+            "password": "${env:DB_PASSWORD}",
+            "tables": ["shop.orders"],
+        })
+    }
+}

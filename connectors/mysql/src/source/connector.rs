@@ -1,0 +1,276 @@
+//! The `Source` implementation for MySQL CDC.
+
+use std::{sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use hermod_sdk::{
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceBatch, SourceCapabilities, SourceCommand, SourceConnector,
+    SourceContext, SourceReport,
+};
+use sha2::{Digest as _, Sha256};
+use tokio::{
+    sync::{
+        mpsc::{Receiver, UnboundedSender, channel, unbounded_channel},
+        watch,
+    },
+    task::JoinSet,
+    time::timeout,
+};
+
+use super::{
+    codec::value::charset::MysqlCharsets,
+    config::{MysqlCdcConfig, MysqlSnapshot},
+    output::{BinlogOutput, BinlogOutputItem, BinlogOutputResult, BinlogResumePoint},
+    position::{MysqlCdcPosition, MysqlSnapshotProgress, MysqlSnapshotRequest, timestamp_after},
+    setup,
+    stream::{replica, task::BinlogTask},
+};
+
+/// Number of batches, of up to about 1 MiB each, that may be queued for the reader.
+const CHANNEL_CAPACITY: usize = 4;
+/// How long to wait for the task to stop.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Change data capture source for MySQL and MariaDB.
+pub struct MysqlCdcSource {
+    receiver: Receiver<BinlogOutputResult>,
+    ready: PositionedMessages<BinlogResumePoint>,
+    /// Position of the last message read.
+    last_position: Arc<MysqlCdcPosition>,
+    /// Progress past that position: completed row events, and messages of the next event.
+    progress: (u64, u64),
+    config: MysqlCdcConfig,
+    commands: UnboundedSender<MysqlSnapshotRequest>,
+    generation: u64,
+    marks_each: bool,
+    report: watch::Receiver<SourceReport>,
+    /// Aborted when the source is dropped.
+    tasks: JoinSet<()>,
+}
+
+impl MysqlCdcSource {
+    fn position(&self) -> Position {
+        let position = MysqlCdcPosition {
+            events: self.progress.0,
+            rows: self.progress.1,
+            ..MysqlCdcPosition::clone(&self.last_position)
+        };
+        Position::encode(self.generation, &position)
+    }
+
+    fn set_position(&mut self, position: Arc<MysqlCdcPosition>) {
+        self.progress = (position.events, position.rows);
+        self.last_position = position;
+    }
+}
+
+#[async_trait]
+impl Source for MysqlCdcSource {
+    /// # Cancel safety
+    /// Received messages stay in `ready` until they are returned, with no await point in between.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        if self.ready.is_empty() {
+            let item = self.receiver.recv().await;
+            let item = item.ok_or_else(|| {
+                ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped")
+            })??;
+            match item {
+                BinlogOutputItem::Messages(steps) => self.ready = steps,
+                BinlogOutputItem::Position(place) => {
+                    self.set_position(place);
+                    return Ok(ReadOutcome::Batch(SourceBatch {
+                        messages: Vec::new(),
+                        position: self.position(),
+                    }));
+                }
+            }
+        }
+        let (mut messages, resume_points) = self.ready.take(limit);
+        for (message, resume_point) in messages.iter_mut().zip(resume_points) {
+            match resume_point {
+                BinlogResumePoint::Position(place) => self.set_position(place),
+                BinlogResumePoint::InTransaction { from, events, rows } => {
+                    if let Some(from) = from {
+                        self.last_position = from;
+                    }
+                    self.progress = (events, rows);
+                }
+            }
+            if self.marks_each && message.position.is_none() {
+                message.position = Some(self.position());
+            }
+        }
+        let last = messages.last().and_then(|message| message.position.clone());
+        let position = last.unwrap_or_else(|| self.position());
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        self.marks_each = each;
+    }
+
+    /// Does nothing: the server's binlog retention does not depend on what has been read.
+    async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.receiver.close();
+        // Discard queued batches so that the sender does not block.
+        while self.receiver.try_recv().is_ok() {}
+        self.tasks.abort_all();
+        if timeout(SHUTDOWN_TIMEOUT, self.tasks.shutdown())
+            .await
+            .is_err()
+        {
+            tracing::debug!("CDC task did not stop in time");
+        }
+        Ok(())
+    }
+
+    fn report(&self) -> SourceReport {
+        self.report.borrow().clone()
+    }
+
+    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        let SourceCommand::Snapshot { tables, .. } = command else {
+            let message = format!(
+                "this source does not support the `{}` command",
+                command.name()
+            );
+            return Err(ConnectorError::new(ErrorKind::Invalid, message));
+        };
+        for request in setup::snapshot_requests(&self.config, &tables).await? {
+            let ended = |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
+            self.commands.send(request).map_err(ended)?;
+        }
+        Ok(())
+    }
+}
+
+/// Derives the replica server ID. Two replicas with the same ID would keep disconnecting each
+/// other.
+fn default_server_id(cx: &SourceContext) -> u32 {
+    let hash = Sha256::digest(format!("{}/{}", cx.workflow, cx.source).as_bytes());
+    // Set the high bit, since manually assigned server IDs tend to be small.
+    u32::from_le_bytes([hash[0], hash[1], hash[2], hash[3]]) | 1 << 31
+}
+
+#[async_trait]
+impl SourceConnector for MysqlCdcSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "mysql_cdc",
+        title: "MySQL and MariaDB CDC",
+        summary: "Snapshots MySQL or MariaDB tables and streams their changes from the binlog.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: true,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("MySQL 8.4 and MariaDB 10.11");
+    type Config = MysqlCdcConfig;
+    type At = MysqlCdcPosition;
+
+    async fn open(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        let start = match position {
+            Some(position) => Some(position.decode::<MysqlCdcPosition>()?),
+            None => None,
+        };
+        let (mut session, scope) = setup::connect(&config).await?;
+        setup::require_settings(&mut session).await?;
+        let charsets = MysqlCharsets::load(&mut session).await?;
+        let opened = timestamp_after(start.as_ref().map_or(0, |start| start.copies));
+        let mut start = match (start, config.snapshot) {
+            (Some(start), _) => start,
+            (None, MysqlSnapshot::Log) => replica::earliest_position(&mut session).await?,
+            (None, MysqlSnapshot::Never) => replica::latest_position(&mut session).await?,
+            (None, MysqlSnapshot::Initial) => {
+                let mut start = replica::latest_position(&mut session).await?;
+                start.copies = opened;
+                start.copy = Some(MysqlSnapshotProgress {
+                    began: format!("{}:{}:{opened}", start.file, start.at),
+                    ..MysqlSnapshotProgress::default()
+                });
+                start
+            }
+        };
+        let snapshots_new_tables = config.snapshot == MysqlSnapshot::Initial;
+        setup::queue_new_tables(
+            &mut session,
+            (&scope, &charsets),
+            &mut start,
+            snapshots_new_tables,
+        )
+        .await?;
+        let (sender, receiver) = channel(CHANNEL_CAPACITY);
+        // A source whose first report is empty is not polled again.
+        let mut first = SourceReport::default();
+        first.phase = "connecting".into();
+        let (report_sender, report) = watch::channel(first);
+        let output = BinlogOutput::new(sender, cx.generation);
+        let task = BinlogTask {
+            address: config.address()?,
+            config: config.clone(),
+            scope,
+            charsets,
+            position: start.clone(),
+            server_id: config.server_id.unwrap_or_else(|| default_server_id(&cx)),
+            is_mariadb: session.is_mariadb(),
+            connections: usize::from(config.snapshot_connections),
+            opened,
+            snapshots_new_tables,
+            report: report_sender,
+            warning: None,
+        };
+        let mut tasks = JoinSet::new();
+        let (commands, requests) = unbounded_channel();
+        tasks.spawn(task.run(output, requests));
+        Ok(Self {
+            receiver,
+            ready: PositionedMessages::default(),
+            progress: (start.events, start.rows),
+            last_position: Arc::new(start),
+            config,
+            commands,
+            generation: cx.generation,
+            marks_each: false,
+            report,
+            tasks,
+        })
+    }
+
+    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        let (mut session, _) = setup::connect(config).await?;
+        replica::latest_position(&mut session).await?;
+        Ok(())
+    }
+
+    fn terms(_config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).with_transactions()
+    }
+
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        setup::check(config).await
+    }
+
+    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        setup::discover(config).await
+    }
+
+    async fn sample(
+        config: &Self::Config,
+        dataset: &Dataset,
+        messages: usize,
+    ) -> Result<Vec<Message>, ConnectorError> {
+        setup::sample(config, dataset, messages).await
+    }
+}

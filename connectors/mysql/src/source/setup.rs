@@ -1,0 +1,295 @@
+//! Checks the server's prerequisites for CDC and suggests a fix for each one that is missing.
+
+mod privileges;
+mod tables;
+
+use hermod_sdk::{
+    ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, PreflightFinding, RowSchema,
+};
+
+use super::{
+    catalog::{self, MysqlCatalogTable, quote_identifier, scope::MysqlTableFilter},
+    codec::{change::RowMessageBuilder, table::MysqlCapturedTable, value::charset::MysqlCharsets},
+    config::{MysqlCdcConfig, MysqlSnapshot},
+    snapshot::{chunk::TableChunkReader, keyless},
+};
+use crate::{
+    client::{MysqlSession, quote_literal},
+    error::MysqlSessionError,
+};
+use privileges::MysqlAccount;
+
+pub(crate) use tables::{queue_new_tables, snapshot_requests};
+
+/// Connects and builds the table filter, using the server's case sensitivity.
+pub(crate) async fn connect(
+    config: &MysqlCdcConfig,
+) -> Result<(MysqlSession, MysqlTableFilter), ConnectorError> {
+    let address = config.address()?;
+    let mut session = MysqlSession::connect(&address).await?;
+    let ignore_case = global_variable(&mut session, "lower_case_table_names").await?;
+    let ignore_case = ignore_case.is_some_and(|value| value != "0");
+    let scope = config
+        .scope(address.database.as_deref())?
+        .with_ignore_case(ignore_case);
+    Ok((session, scope))
+}
+
+/// Returns a global server variable, or `None` if it does not exist.
+async fn global_variable(
+    session: &mut MysqlSession,
+    name: &str,
+) -> Result<Option<String>, MysqlSessionError> {
+    let sql = format!("SHOW GLOBAL VARIABLES LIKE {}", quote_literal(name));
+    Ok(session.row(&sql).await?.map(|row| row.text(1)))
+}
+
+/// Required binlog settings: name, value, and the consequence of any other value.
+const REQUIRED_SETTINGS: [(&str, &str, &str); 4] = [
+    (
+        "binlog_format",
+        "ROW",
+        "the binlog records statements instead of rows",
+    ),
+    (
+        "binlog_row_image",
+        "FULL",
+        "the binlog omits unchanged columns",
+    ),
+    (
+        "binlog_row_metadata",
+        "FULL",
+        "the binlog does not include column names",
+    ),
+    (
+        "binlog_row_value_options",
+        "",
+        "the binlog records only partial JSON updates",
+    ),
+];
+
+/// Checks all prerequisites and reports every problem at once.
+pub(crate) async fn check(
+    config: &MysqlCdcConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let (mut session, scope) = connect(config).await?;
+    let mut findings = Vec::new();
+    let mut fault = |text: String, fix: String| {
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(fix));
+    };
+    if global_variable(&mut session, "log_bin").await?.as_deref() != Some("ON") {
+        fault(
+            "binary logging is disabled".into(),
+            "set log_bin = binlog in the server's option file, then restart the server".into(),
+        );
+    }
+    for (text, fix) in incorrect_settings(&mut session).await? {
+        fault(text, fix);
+    }
+    if global_variable(&mut session, "server_id").await?.as_deref() == Some("0") {
+        fault(
+            "the server ID is not set".into(),
+            "SET GLOBAL server_id = 1".into(),
+        );
+    }
+    let account = MysqlAccount::load(&mut session).await?;
+    account.check_binlog_privileges(&mut fault);
+    let charsets = MysqlCharsets::load(&mut session).await?;
+    let tables = catalog::list_tables(&mut session, &scope, &charsets).await?;
+    for (text, target) in scope.unmatched(&tables) {
+        fault(text, account.grant_statement("SELECT", &target));
+    }
+    let takes_snapshot = config.snapshot == MysqlSnapshot::Initial;
+    if takes_snapshot {
+        account
+            .check_snapshot_privileges(&mut session, &tables, &mut fault)
+            .await?;
+    }
+    for table in &tables {
+        findings.extend(check_table(&mut session, table, takes_snapshot).await?);
+    }
+    Ok(findings)
+}
+
+/// Returns the incorrect binlog settings, each with its fix.
+async fn incorrect_settings(
+    session: &mut MysqlSession,
+) -> Result<Vec<(String, String)>, MysqlSessionError> {
+    let mut problems = Vec::new();
+    for (name, required, why) in REQUIRED_SETTINGS {
+        match global_variable(session, name).await? {
+            Some(value) if value.eq_ignore_ascii_case(required) => {}
+            // Versions without the setting already behave as required, except for column names.
+            None if name != "binlog_row_metadata" => {}
+            None => problems.push((
+                format!("{why}, and this server version does not support it"),
+                "upgrade to MySQL 8.0.1, MariaDB 10.5 or later".into(),
+            )),
+            Some(value) => problems.push((
+                format!("{why}: `{name}` is `{value}`"),
+                format!("SET GLOBAL {name} = '{required}'"),
+            )),
+        }
+    }
+    Ok(problems)
+}
+
+/// Rejects a server whose binlog would be incomplete, since only a new snapshot can recover missed
+/// changes.
+pub(crate) async fn require_settings(session: &mut MysqlSession) -> Result<(), ConnectorError> {
+    match incorrect_settings(session).await?.into_iter().next() {
+        Some((text, fix)) => Err(ConnectorError::new(ErrorKind::Auth, text).with_mend(fix)),
+        None => Ok(()),
+    }
+}
+
+/// Returns the findings for a table to be captured.
+async fn check_table(
+    session: &mut MysqlSession,
+    table: &MysqlCatalogTable,
+    takes_snapshot: bool,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let name = format!("{}.{}", table.database, table.name);
+    let mut findings = Vec::new();
+    for (column, native) in &table.unsupported_columns {
+        let text = format!("column `{column}` of `{name}` has unsupported type `{native}`");
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text));
+    }
+    if table.key.is_empty() {
+        let text = format!(
+            "`{name}` has no primary key: its messages have no key, and its snapshot restarts \
+             after every interruption"
+        );
+        let fix = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table.quoted_name());
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+    }
+    if takes_snapshot && !table.engine.eq_ignore_ascii_case("InnoDB") && table.key.is_empty() {
+        let text = format!(
+            "`{name}` uses the {} engine, which does not support consistent reads: rows that \
+             change during the snapshot may be emitted twice",
+            table.engine
+        );
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
+    }
+    if takes_snapshot && table.reads_block_writers() {
+        findings.push(table_lock_finding(table));
+    }
+    if table.is_versioned {
+        let text = format!(
+            "`{name}` is system-versioned, and the binlog reports its history rows as ordinary rows"
+        );
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
+    }
+    for key in cascading_keys(session, table).await? {
+        let text = format!(
+            "cascading updates and deletes in `{name}` caused by foreign key {key} are not \
+             recorded in the binlog"
+        );
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
+    }
+    Ok(findings)
+}
+
+/// Returns the quoted names of the foreign keys that cascade into a table. MariaDB's catalog hides
+/// them from accounts with only SELECT, so they are parsed from the table definition.
+async fn cascading_keys(
+    session: &mut MysqlSession,
+    table: &MysqlCatalogTable,
+) -> Result<Vec<String>, MysqlSessionError> {
+    let sql = format!("SHOW CREATE TABLE {}", table.quoted_name());
+    let definition = match session.row(&sql).await {
+        // A missing privilege is reported separately.
+        Err(MysqlSessionError::Server { .. }) => None,
+        row => row?.map(|row| row.text(1)),
+    };
+    let cascading = |line: &str| {
+        let constraint = line.trim_start().strip_prefix("CONSTRAINT ")?;
+        let (name, rest) = constraint.split_once(" FOREIGN KEY ")?;
+        let (_, actions) = rest.rsplit_once(')')?;
+        (actions.contains("CASCADE") || actions.contains("SET NULL")).then(|| name.to_owned())
+    };
+    let definition = definition.unwrap_or_default();
+    Ok(definition.lines().filter_map(cascading).collect())
+}
+
+/// Reports how a snapshot affects writers of a table whose engine has only table-level locks.
+fn table_lock_finding(table: &MysqlCatalogTable) -> PreflightFinding {
+    let (name, engine) = (table.quoted_name(), &table.engine);
+    let finding = match keyless::check_engine(table) {
+        Err(error) if TableChunkReader::try_new(table.clone()).is_err() => {
+            PreflightFinding::new(FindingSeverity::Fault, error.to_string())
+        }
+        _ => PreflightFinding::new(
+            FindingSeverity::Warning,
+            format!(
+                "{name} uses the {engine} engine, so writers wait while a chunk of its snapshot is read"
+            ),
+        ),
+    };
+    finding.with_mend(format!("ALTER TABLE {name} ENGINE = InnoDB"))
+}
+
+/// Lists all tables visible to the account.
+pub(crate) async fn discover(config: &MysqlCdcConfig) -> Result<Vec<Dataset>, ConnectorError> {
+    let (mut session, _) = connect(config).await?;
+    let charsets = MysqlCharsets::load(&mut session).await?;
+    let tables =
+        catalog::list_tables(&mut session, &MysqlTableFilter::default(), &charsets).await?;
+    Ok(tables.iter().map(dataset).collect())
+}
+
+fn dataset(table: &MysqlCatalogTable) -> Dataset {
+    let mut dataset = Dataset::new("table", &*table.database, &*table.name);
+    dataset.rows = Some(table.rows);
+    dataset.bytes = Some(table.bytes);
+    let columns = table.columns.iter();
+    let columns = columns.map(|column| {
+        column
+            .kind
+            .column(&*column.name, column.is_key, column.is_nullable)
+    });
+    dataset.shape = Some(RowSchema::new(columns.collect()));
+    if table.key.is_empty() {
+        let text = "the table has no primary key, so its messages have no key";
+        dataset
+            .findings
+            .push(PreflightFinding::new(FindingSeverity::Warning, text));
+    }
+    dataset
+}
+
+/// Reads a few rows of a table, in the form a snapshot would emit them.
+pub(crate) async fn sample(
+    config: &MysqlCdcConfig,
+    dataset: &Dataset,
+    messages: usize,
+) -> Result<Vec<Message>, ConnectorError> {
+    let (mut session, _) = connect(config).await?;
+    let charsets = MysqlCharsets::load(&mut session).await?;
+    let scope = MysqlTableFilter::parse(
+        &[format!(
+            "{}.{}",
+            quote_identifier(&dataset.schema),
+            quote_identifier(&dataset.name)
+        )],
+        None,
+    );
+    let scope = scope.unwrap_or_default();
+    let tables = catalog::list_tables(&mut session, &scope, &charsets).await?;
+    let Some(found) = tables.into_iter().next() else {
+        return Ok(Vec::new());
+    };
+    let sql = format!(
+        "SELECT {} FROM {} LIMIT {messages}",
+        found.select_list(),
+        found.quoted_name()
+    );
+    let name = format!("sample:{}.{}", found.database, found.name);
+    let table = MysqlCapturedTable::new(&found.database, &found.name, found.columns);
+    let (mut changes, mut index) = (RowMessageBuilder::default(), 0);
+    for row in session.rows(&sql).await? {
+        let result = changes.push_text_row(&table, row.fields(), (&name, &mut index));
+        result.map_err(|error| ConnectorError::new(ErrorKind::Invalid, error.to_string()))?;
+    }
+    Ok(changes.finish(&table, None).collect())
+}

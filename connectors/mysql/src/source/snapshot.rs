@@ -1,0 +1,398 @@
+//! Snapshots existing rows in chunks while the binlog is being streamed.
+//!
+//! [`chunk`] reads a range of keys, [`window`] reconciles it with concurrent changes, and
+//! [`partial_row`] handles what remains of such a row. [`keyless`] snapshots tables that have no
+//! key to chunk by. [`visibility`] and [`xa`] ensure, without locks, that a read sees everything in
+//! the binlog.
+
+pub(crate) mod chunk;
+pub(crate) mod keyless;
+pub(crate) mod partial_row;
+mod visibility;
+pub(crate) mod window;
+pub(crate) mod xa;
+
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+use tokio::{sync::watch, task::JoinSet, time::Instant};
+
+use super::{
+    catalog::{
+        self,
+        scope::{MysqlTableFilter, contains_identifier},
+    },
+    codec::value::charset::MysqlCharsets,
+    config::MysqlCdcConfig,
+    position::{MysqlCdcPosition, MysqlSnapshotProgress},
+};
+use crate::{client::MysqlSession, error::MysqlSessionError};
+use chunk::{
+    BinlogCoordinates, ChunkKeyRange, ChunkReadError, MysqlSnapshotChunk, TableChunkReader,
+    is_lock_conflict,
+};
+use window::SnapshotWindows;
+
+/// Server error code for an unknown column.
+const UNKNOWN_COLUMN: u16 = 1054;
+/// Delay before retrying a locked table. Binlog streaming continues in the meantime.
+const LOCK_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// Maximum time to wait for data from the server while reading rows.
+pub(crate) const READ_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// Reads snapshot chunks over several connections and emits them in order.
+pub(crate) struct ChunkedSnapshot {
+    config: MysqlCdcConfig,
+    tables: VecDeque<Arc<TableChunkReader>>,
+    /// Key up to which chunks of the first table have been planned.
+    planned_up_to: Vec<String>,
+    connections: usize,
+    idle: Vec<MysqlSession>,
+    reads: JoinSet<(
+        MysqlSession,
+        u64,
+        Result<MysqlSnapshotChunk, ChunkReadError>,
+    )>,
+    /// Chunks that have not been emitted yet, in order.
+    in_flight: VecDeque<InFlightChunk>,
+    progress: MysqlSnapshotProgress,
+    /// Database and name of tables that were to be chunked by key but no longer have a usable one.
+    unchunkable: Vec<(String, String)>,
+    /// No new chunk is started before this time.
+    paused_until: Instant,
+    /// XA transactions that the stream has seen prepared but not yet committed or rolled back.
+    prepared: watch::Sender<Vec<u32>>,
+}
+
+/// A chunk that is being read or is waiting to be emitted.
+struct InFlightChunk {
+    number: u64,
+    table: Arc<TableChunkReader>,
+    range: ChunkKeyRange,
+    chunk: Option<MysqlSnapshotChunk>,
+}
+
+/// A chunk that is ready to be emitted.
+pub(crate) struct ReadySnapshotChunk {
+    pub(crate) number: u64,
+    pub(crate) table: Arc<TableChunkReader>,
+    pub(crate) chunk: MysqlSnapshotChunk,
+    /// Whether this is the table's last chunk.
+    pub(crate) is_last: bool,
+}
+
+impl ChunkedSnapshot {
+    /// Starts or resumes a snapshot from `progress`.
+    pub(crate) async fn resume(
+        config: &MysqlCdcConfig,
+        (scope, charsets): (&MysqlTableFilter, &MysqlCharsets),
+        mut progress: MysqlSnapshotProgress,
+        connections: usize,
+    ) -> Result<Self, ConnectorError> {
+        let mut session = connect(config).await?;
+        let only = progress.only.as_ref();
+        let only = only.map(|(database, table)| scope.only(database, table));
+        let scope = only.as_ref().unwrap_or(scope);
+        let found = catalog::list_tables(&mut session, scope, charsets).await?;
+        let mut tables = VecDeque::new();
+        let (mut planned, mut unchunkable, mut keyless) = (Vec::new(), Vec::new(), Vec::new());
+        // The table preceding the one in progress.
+        let mut before = None;
+        for table in found {
+            let name = (table.database.clone(), table.name.clone());
+            let is_in_progress = match &progress.table {
+                Some(last) if name < *last => {
+                    before = Some(name);
+                    continue;
+                }
+                Some(last) if name == *last && progress.after.is_empty() => continue,
+                last => last.as_ref() == Some(&name),
+            };
+            // Whether the table was read in a single pass at the start of the snapshot.
+            let was_read_whole = match &progress.whole {
+                Some(whole) => Some(scope.fingerprint_contains(whole, &name.0, &name.1)),
+                None => only.is_some().then_some(false),
+            };
+            let copied = match TableChunkReader::try_new(table) {
+                // It has gained a key since then, and the binlog covers its changes.
+                Ok(_) if was_read_whole == Some(true) => continue,
+                Ok(copied) => copied,
+                Err(_) if is_in_progress || was_read_whole == Some(false) => {
+                    unchunkable.push(name);
+                    continue;
+                }
+                Err(_) => {
+                    keyless.push(name);
+                    continue;
+                }
+            };
+            if is_in_progress {
+                if progress.by == copied.key_hash() {
+                    planned.clone_from(&progress.after);
+                } else {
+                    tracing::info!(
+                        table = copied.definition.quoted_name(),
+                        "primary key changed; restarting the snapshot of this table"
+                    );
+                    progress.after.clear();
+                    progress.table = before.take();
+                }
+            }
+            tables.push_back(Arc::new(copied));
+        }
+        if progress.whole.is_none() && only.is_none() {
+            // Earlier versions did not record the keyless tables. Record them now to detect tables
+            // that lose their key later.
+            let names = keyless
+                .iter()
+                .map(|(database, name)| (&**database, &**name));
+            progress.whole = scope.fingerprint_tables(names).map(Into::into);
+        }
+        Ok(Self {
+            config: config.clone(),
+            tables,
+            planned_up_to: planned,
+            connections,
+            idle: Vec::new(),
+            reads: JoinSet::new(),
+            in_flight: VecDeque::new(),
+            progress,
+            unchunkable,
+            paused_until: Instant::now(),
+            prepared: watch::Sender::default(),
+        })
+    }
+
+    /// Returns whether a lowercased statement mentions a table that still has chunks to read.
+    pub(crate) fn mentions_pending_table(&self, statement: &str) -> bool {
+        let mut tables = self.tables.iter();
+        tables.any(|table| contains_identifier(statement, &table.definition.name.to_lowercase()))
+    }
+
+    /// Takes the unfinished tables that can no longer be chunked by key.
+    pub(crate) fn take_unchunkable(&mut self) -> Vec<(String, String)> {
+        std::mem::take(&mut self.unchunkable)
+    }
+
+    pub(crate) fn progress(&self) -> &MysqlSnapshotProgress {
+        &self.progress
+    }
+
+    /// Returns the estimated number of remaining rows.
+    pub(crate) fn rows_left(&self) -> u64 {
+        self.tables.iter().map(|table| table.definition.rows).sum()
+    }
+
+    pub(crate) fn tables_left(&self) -> u64 {
+        self.tables.len() as u64
+    }
+
+    pub(crate) fn is_done(&self) -> bool {
+        self.tables.is_empty() && self.in_flight.is_empty()
+    }
+
+    /// Returns whether any chunk is being read.
+    pub(crate) fn is_reading(&self) -> bool {
+        !self.reads.is_empty()
+    }
+
+    /// Starts chunk reads while connections are available. Returns `false` if the table definitions
+    /// must be reloaded.
+    pub(crate) async fn advance(
+        &mut self,
+        windows: &mut SnapshotWindows,
+        position: &MysqlCdcPosition,
+    ) -> Result<bool, ConnectorError> {
+        if *self.prepared.borrow() != position.prepared {
+            self.prepared.send_replace(position.prepared.clone());
+        }
+        if self.paused_until > Instant::now() {
+            return Ok(true);
+        }
+        // Chunks waiting to be emitted also use memory.
+        while self.reads.len() < self.connections && self.in_flight.len() < 2 * self.connections {
+            let Some(table) = self.tables.front().cloned() else {
+                break;
+            };
+            let mut session = match self.idle.pop() {
+                Some(session) => session,
+                None => connect(&self.config).await?,
+            };
+            let after = std::mem::take(&mut self.planned_up_to);
+            let range = match table.plan(&mut session, after.clone()).await {
+                Ok(range) => range,
+                Err(error) if is_lock_conflict(&error) => {
+                    self.planned_up_to = after;
+                    self.idle.push(session);
+                    self.paused_until = Instant::now() + LOCK_RETRY_DELAY;
+                    return Ok(true);
+                }
+                // The table's key has changed.
+                Err(error) if error.code() == Some(UNKNOWN_COLUMN) => return Ok(false),
+                // The table was dropped, which the binlog will report.
+                Err(error) if is_missing_object(&error) => {
+                    self.tables.pop_front();
+                    self.idle.push(session);
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            if range.up_to.is_empty() {
+                self.tables.pop_front();
+            } else {
+                self.planned_up_to.clone_from(&range.up_to);
+            }
+            let number = windows.begin(&table.table.database, &table.table.name);
+            let name = format!(
+                "{}:{}.{}",
+                self.progress.began, table.definition.database, table.definition.name
+            );
+            self.in_flight.push_back(InFlightChunk {
+                number,
+                table: Arc::clone(&table),
+                range: range.clone(),
+                chunk: None,
+            });
+            let (uncommitted, mut prepared) =
+                (position.prepared.clone(), self.prepared.subscribe());
+            self.reads.spawn(async move {
+                // The server lists a prepared transaction only some time after logging it. The
+                // sender outlives this task.
+                let have_ended = |now: &Vec<u32>| !uncommitted.iter().any(|id| now.contains(id));
+                prepared.wait_for(have_ended).await.ok();
+                let chunk = table.read_with_retry(&mut session, (&range, &name)).await;
+                (session, number, chunk)
+            });
+        }
+        Ok(true)
+    }
+
+    /// Waits for a chunk read to finish. Returns `false` if the table definitions must be reloaded.
+    ///
+    /// # Cancel safety
+    /// This method is cancel safe.
+    pub(crate) async fn wait(&mut self) -> Result<bool, ConnectorError> {
+        let (session, number, chunk) = match self.reads.join_next().await {
+            Some(Ok(read)) => read,
+            // Without this chunk, the snapshot would wait forever.
+            Some(Err(error)) => {
+                let message = "cannot read snapshot rows: the reader task failed";
+                return Err(ConnectorError::new(ErrorKind::Internal, message).with_source(error));
+            }
+            None => return Ok(true),
+        };
+        match chunk {
+            Ok(chunk) => {
+                let mut in_flight = self.in_flight.iter_mut();
+                if let Some(in_flight) = in_flight.find(|in_flight| in_flight.number == number) {
+                    in_flight.chunk = Some(chunk);
+                }
+                self.idle.push(session);
+                Ok(true)
+            }
+            Err(ChunkReadError::Query(failure)) if is_missing_object(&failure) => Ok(false),
+            Err(ChunkReadError::Query(failure)) => Err(failure.into()),
+            Err(ChunkReadError::Decode(damage)) => Err(ConnectorError::new(
+                ErrorKind::Corrupt,
+                format!("cannot decode snapshot rows: {damage}"),
+            )),
+        }
+    }
+
+    /// Returns the next chunk if it has been read and, according to `has_reached`, the binlog
+    /// stream has caught up with it.
+    pub(crate) fn pop_ready(
+        &mut self,
+        has_reached: impl Fn(&BinlogCoordinates) -> bool,
+    ) -> Option<ReadySnapshotChunk> {
+        let first = self.in_flight.front()?;
+        if !has_reached(&first.chunk.as_ref()?.until) {
+            return None;
+        }
+        let InFlightChunk {
+            number,
+            table,
+            range,
+            chunk,
+        } = self.in_flight.pop_front()?;
+        Some(ReadySnapshotChunk {
+            number,
+            table,
+            chunk: chunk?,
+            is_last: range.up_to.is_empty(),
+        })
+    }
+
+    /// Records a row that was emitted, or skipped because the binlog superseded it.
+    pub(crate) fn record_row(&mut self, table: &TableChunkReader, key: Vec<String>) {
+        self.progress.rows += 1;
+        self.progress.after = key;
+        if self.progress.by != table.key_hash() {
+            table.key_hash().clone_into(&mut self.progress.by);
+        }
+        let found = &table.definition;
+        if !matches!(&self.progress.table, Some((database, name)) if *database == found.database && *name == found.name)
+        {
+            self.progress.table = Some((found.database.clone(), found.name.clone()));
+        }
+    }
+
+    /// Records that a table's snapshot is complete.
+    pub(crate) fn finish_table(&mut self, table: &TableChunkReader) {
+        self.progress.after.clear();
+        self.progress.by.clear();
+        self.progress.table = Some((
+            table.definition.database.clone(),
+            table.definition.name.clone(),
+        ));
+    }
+}
+
+/// Opens a session for snapshot reads, resolving secrets again.
+pub(crate) async fn connect(config: &MysqlCdcConfig) -> Result<MysqlSession, ConnectorError> {
+    let address = config.address()?;
+    let mut session = MysqlSession::connect(&address).await?;
+    // I11: under SERIALIZABLE, which may be the server default, a plain read locks rows.
+    session
+        .run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        .await?;
+    // Never leave a transaction open by accident, tolerate backpressure from the consumer, and let
+    // lock waits time out before the connection does.
+    let lock_timeout = (address.timeout.min(READ_TIMEOUT).as_secs() / 2).max(1);
+    let settings = format!(
+        "SET autocommit = 1, net_write_timeout = 86400, lock_wait_timeout = {lock_timeout}"
+    );
+    session.run(&settings).await?;
+    Ok(session)
+}
+
+/// Returns whether the error means that a table or column no longer exists.
+fn is_missing_object(error: &MysqlSessionError) -> bool {
+    matches!(error.code(), Some(1146 | UNKNOWN_COLUMN | 1049 | 1051))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn failed_chunk_task_fails_snapshot() {
+        let mut copier = ChunkedSnapshot {
+            config: MysqlCdcConfig::new(["t"]),
+            tables: VecDeque::new(),
+            planned_up_to: Vec::new(),
+            connections: 1,
+            idle: Vec::new(),
+            reads: JoinSet::new(),
+            in_flight: VecDeque::new(),
+            progress: MysqlSnapshotProgress::default(),
+            unchunkable: Vec::new(),
+            paused_until: Instant::now(),
+            prepared: watch::Sender::default(),
+        };
+        copier.reads.spawn(async { panic!("as a library may") });
+        let error = copier.wait().await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Internal);
+    }
+}

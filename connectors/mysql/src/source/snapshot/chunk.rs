@@ -1,0 +1,353 @@
+//! Splits a table into snapshot chunks by key range.
+
+use std::{cmp::Ordering, time::Duration};
+
+use bytes::Bytes;
+use hermod_sdk::Message;
+use tokio::time::{Instant, sleep};
+
+use super::{READ_TIMEOUT, visibility, xa};
+use crate::{
+    client::{MysqlSession, MysqlTextRow, quote_literal},
+    error::MysqlSessionError,
+    source::{
+        catalog::{MysqlCatalogTable, quote_identifier},
+        codec::{
+            binlog::BinlogParseError, change::RowMessageBuilder, column_type::MysqlCdcType,
+            table::MysqlCapturedTable, value::hex,
+        },
+        position::compare_files,
+    },
+};
+
+/// Target chunk size in bytes, based on the server's estimate. Smaller in tests, so that test
+/// tables span several chunks.
+const TARGET_CHUNK_BYTES: u64 = if cfg!(test) { 512 << 10 } else { 4 << 20 };
+const MIN_CHUNK_ROWS: u64 = 100;
+const MAX_CHUNK_ROWS: u64 = 20_000;
+/// Interval between warnings that a snapshot is still waiting for commits.
+const WARN_INTERVAL: Duration = Duration::from_secs(10);
+/// Delay before retrying a locked table.
+const LOCK_RETRY_DELAY: Duration = Duration::from_millis(100);
+
+/// Plans and reads the snapshot chunks of one table.
+pub(crate) struct TableChunkReader {
+    pub(crate) definition: MysqlCatalogTable,
+    pub(crate) table: MysqlCapturedTable,
+    /// Indexes of the key columns, in key order.
+    key_indexes: Vec<usize>,
+    /// Hash of the key definition.
+    key_hash: String,
+}
+
+/// A key range with an exclusive lower and an inclusive upper bound.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ChunkKeyRange {
+    pub(crate) after: Vec<String>,
+    /// Empty for the rest of the table.
+    pub(crate) up_to: Vec<String>,
+}
+
+/// A binlog file and offset.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct BinlogCoordinates {
+    pub(crate) file: String,
+    pub(crate) offset: u64,
+    /// GTIDs of all earlier transactions, if the server reports them with the position, as MySQL
+    /// does.
+    pub(crate) gtids: String,
+}
+
+impl BinlogCoordinates {
+    pub(crate) fn is_before(&self, other: &Self) -> bool {
+        compare_files(&self.file, &other.file).then(self.offset.cmp(&other.offset))
+            == Ordering::Less
+    }
+}
+
+/// The rows of a chunk, each with its key as SQL literals.
+pub(crate) struct MysqlSnapshotChunk {
+    pub(crate) rows: Vec<(Message, Vec<String>)>,
+    /// End of the binlog at the time the read finished.
+    pub(crate) until: BinlogCoordinates,
+}
+
+impl TableChunkReader {
+    /// Wraps a table that can be chunked by its key, or returns the table as the error.
+    pub(crate) fn try_new(definition: MysqlCatalogTable) -> Result<Self, Box<MysqlCatalogTable>> {
+        let column_index = |name: &String| {
+            definition
+                .columns
+                .iter()
+                .position(|column| column.name == *name)
+        };
+        let order: Option<Vec<usize>> = definition.key.iter().map(column_index).collect();
+        let is_ordered = |at: &usize| {
+            !matches!(
+                definition.columns[*at].kind,
+                // These types compare inexactly, or in a different order than they sort.
+                MysqlCdcType::Enum(_)
+                    | MysqlCdcType::Set(_)
+                    | MysqlCdcType::Bit(_)
+                    | MysqlCdcType::Float
+                    | MysqlCdcType::Double
+                    | MysqlCdcType::Text(_)
+                    | MysqlCdcType::Blob(_)
+                    | MysqlCdcType::Json
+                    | MysqlCdcType::Geometry
+                    | MysqlCdcType::Vector
+            )
+        };
+        match order {
+            Some(order) if !order.is_empty() && order.iter().all(is_ordered) => Ok(Self {
+                table: MysqlCapturedTable::new(
+                    &definition.database,
+                    &definition.name,
+                    definition.columns.clone(),
+                ),
+                key_hash: format!(
+                    "{:08x}",
+                    crc32fast::hash(definition.key_definitions.join("\0").as_bytes())
+                ),
+                definition,
+                key_indexes: order,
+            }),
+            _ => Err(Box::new(definition)),
+        }
+    }
+
+    /// Returns a hash of the key definition. Under a different definition, the same key values
+    /// select different rows.
+    pub(crate) fn key_hash(&self) -> &str {
+        &self.key_hash
+    }
+
+    fn rows_per_chunk(&self) -> u64 {
+        let row = self.definition.bytes / self.definition.rows.max(1);
+        (TARGET_CHUNK_BYTES / row.max(1)).clamp(MIN_CHUNK_ROWS, MAX_CHUNK_ROWS)
+    }
+
+    fn key_sql(&self) -> String {
+        let names = self
+            .definition
+            .key
+            .iter()
+            .map(|name| quote_identifier(name));
+        names.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Formats a key value as an SQL literal.
+    fn literal(&self, column: usize, text: &[u8]) -> String {
+        match self.definition.columns[column].kind {
+            MysqlCdcType::Integer { .. } | MysqlCdcType::Decimal { .. } | MysqlCdcType::Year => {
+                String::from_utf8_lossy(text).into_owned()
+            }
+            MysqlCdcType::Binary(_) | MysqlCdcType::Varbinary(_) => {
+                format!("x'{}'", hex(text))
+            }
+            _ => quote_literal(&String::from_utf8_lossy(text)),
+        }
+    }
+
+    /// Builds a key comparison such as `(a > 1 OR (a = 1 AND b > 2))`. Servers use an index for
+    /// this form, but not for `(a, b) > (1, 2)`.
+    fn key_comparison(&self, values: &[String], operator: &str, last: &str) -> String {
+        let names = self
+            .definition
+            .key
+            .iter()
+            .map(|name| quote_identifier(name));
+        let pairs: Vec<(String, &String)> = names.zip(values).collect();
+        let mut text = String::new();
+        for (nth, (name, value)) in pairs.iter().enumerate().rev() {
+            text = if nth + 1 == pairs.len() {
+                format!("{name} {last} {value}")
+            } else {
+                format!("({name} {operator}= {value} AND ({name} {operator} {value} OR {text}))")
+            };
+        }
+        text
+    }
+
+    fn where_clause(&self, range: &ChunkKeyRange) -> String {
+        let mut conditions = Vec::new();
+        if !range.after.is_empty() {
+            conditions.push(self.key_comparison(&range.after, ">", ">"));
+        }
+        if !range.up_to.is_empty() {
+            conditions.push(self.key_comparison(&range.up_to, "<", "<="));
+        }
+        if conditions.is_empty() {
+            return String::new();
+        }
+        format!(" WHERE {}", conditions.join(" AND "))
+    }
+
+    /// Finds the upper bound of the chunk that starts after the given key.
+    pub(crate) async fn plan(
+        &self,
+        session: &mut MysqlSession,
+        after: Vec<String>,
+    ) -> Result<ChunkKeyRange, MysqlSessionError> {
+        let mut range = ChunkKeyRange {
+            after,
+            up_to: Vec::new(),
+        };
+        let sql = format!(
+            "SELECT {key} FROM {table}{condition} ORDER BY {key} LIMIT {skipped}, 1",
+            key = self.key_sql(),
+            table = self.definition.quoted_name(),
+            condition = self.where_clause(&range),
+            skipped = self.rows_per_chunk() - 1,
+        );
+        if let Some(row) = session.row(&sql).await? {
+            let fields = self.key_indexes.iter().zip(row.fields());
+            range.up_to = fields
+                .map(|(column, field)| self.literal(*column, field.unwrap_or_default()))
+                .collect();
+        }
+        Ok(range)
+    }
+
+    fn key_literals(&self, row: &MysqlTextRow) -> Vec<String> {
+        let field = |at: &usize| row.fields().nth(*at).flatten().unwrap_or_default();
+        self.key_indexes
+            .iter()
+            .map(|at| self.literal(*at, field(at)))
+            .collect()
+    }
+
+    /// Reads a chunk that reflects everything currently in the binlog, retrying while the table is
+    /// locked.
+    pub(crate) async fn read_with_retry(
+        &self,
+        session: &mut MysqlSession,
+        (range, name): (&ChunkKeyRange, &str),
+    ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
+        self.wait_for_commits(session).await?;
+        loop {
+            match self.read(session, (range, name)).await {
+                Err(ChunkReadError::Query(failure)) if is_lock_conflict(&failure) => {
+                    let (table, failure) = (self.definition.quoted_name(), failure.to_string());
+                    tracing::info!(table, failure, "table is locked; retrying");
+                    sleep(LOCK_RETRY_DELAY).await;
+                }
+                read => return read,
+            }
+        }
+    }
+
+    /// Waits until all transactions currently in the binlog are visible to reads.
+    async fn wait_for_commits(&self, session: &mut MysqlSession) -> Result<(), MysqlSessionError> {
+        let (table, deadline) = (self.definition.quoted_name(), || {
+            Instant::now() + WARN_INTERVAL
+        });
+        while visibility::wait_for_commits(session, deadline())
+            .await?
+            .is_none()
+        {
+            tracing::warn!(
+                table,
+                "snapshot is waiting for transactions that are in the binlog but not yet \
+                 committed; check semi-synchronous replicas"
+            );
+        }
+        let mut pending = xa::pending(session).await?;
+        while !xa::wait_for_end(session, &mut pending, deadline()).await? {
+            tracing::warn!(
+                table,
+                "snapshot is waiting for prepared XA transactions; list them with `XA RECOVER`, \
+                 then commit or roll them back"
+            );
+        }
+        Ok(())
+    }
+
+    /// I11: a plain SELECT outside a transaction locks no rows, and holds the table's metadata lock
+    /// only while it runs.
+    async fn read(
+        &self,
+        session: &mut MysqlSession,
+        (range, name): (&ChunkKeyRange, &str),
+    ) -> Result<MysqlSnapshotChunk, ChunkReadError> {
+        let sql = format!(
+            "SELECT {columns} FROM {table}{condition} ORDER BY {key}",
+            columns = self.definition.select_list(),
+            table = self.definition.quoted_name(),
+            condition = self.where_clause(range),
+            key = self.key_sql(),
+        );
+        let mut changes = RowMessageBuilder::default();
+        let (mut index, mut keys) = (0, Vec::new());
+        if session.query_with_timeout(&sql, READ_TIMEOUT).await? {
+            while let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
+                changes.push_text_row(&self.table, row.fields(), (name, &mut index))?;
+                keys.push(self.key_literals(&row));
+            }
+        }
+        let until = binlog_end(session).await?;
+        let messages = changes.finish(&self.table, None).map(|mut message| {
+            // A row gets the same ID every time it is read.
+            let key = message.key.as_ref().map(Bytes::as_ref).unwrap_or_default();
+            message.id = format!("{name}:{}", String::from_utf8_lossy(key)).into();
+            message
+        });
+        let rows = messages.zip(keys).collect();
+        Ok(MysqlSnapshotChunk { rows, until })
+    }
+}
+
+/// Returns whether a statement failed because of a deadlock or a lock wait timeout.
+pub(crate) fn is_lock_conflict(error: &MysqlSessionError) -> bool {
+    matches!(error.code(), Some(1205 | 1213))
+}
+
+/// An error reading a snapshot chunk.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ChunkReadError {
+    #[error(transparent)]
+    Query(#[from] MysqlSessionError),
+    #[error(transparent)]
+    Decode(#[from] BinlogParseError),
+}
+
+/// Starts a consistent snapshot on MariaDB and returns the exact binlog position it corresponds to.
+pub(crate) async fn begin_snapshot(
+    session: &mut MysqlSession,
+) -> Result<BinlogCoordinates, MysqlSessionError> {
+    session
+        .run("START TRANSACTION WITH CONSISTENT SNAPSHOT")
+        .await?;
+    let rows = session.rows("SHOW STATUS LIKE 'binlog_snapshot_%'").await?;
+    let value = |name: &str| {
+        let row = rows
+            .iter()
+            .find(|row| row.text(0).eq_ignore_ascii_case(name));
+        row.map(|row| row.text(1)).unwrap_or_default()
+    };
+    Ok(BinlogCoordinates {
+        file: value("Binlog_snapshot_file"),
+        offset: value("Binlog_snapshot_position").parse().unwrap_or(0),
+        gtids: String::new(),
+    })
+}
+
+/// Returns the current end of the binlog.
+pub(crate) async fn binlog_end(
+    session: &mut MysqlSession,
+) -> Result<BinlogCoordinates, MysqlSessionError> {
+    let row = match session.row("SHOW MASTER STATUS").await {
+        // MySQL 8.4 supports only the new syntax.
+        Err(MysqlSessionError::Server { code: 1064, .. }) => {
+            session.row("SHOW BINARY LOG STATUS").await?
+        }
+        row => row?,
+    };
+    Ok(
+        row.map_or_else(BinlogCoordinates::default, |row| BinlogCoordinates {
+            file: row.text(0),
+            offset: row.number(1).unwrap_or(0),
+            gtids: row.text(4),
+        }),
+    )
+}

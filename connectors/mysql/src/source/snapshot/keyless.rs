@@ -1,0 +1,206 @@
+//! Snapshots tables that cannot be chunked by key, in a single pass and as of one point in time.
+
+use std::{pin::pin, time::Duration};
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    READ_TIMEOUT,
+    chunk::{BinlogCoordinates, begin_snapshot, is_lock_conflict},
+    connect, visibility, xa,
+};
+use crate::{
+    client::MysqlSession,
+    source::{
+        catalog::MysqlCatalogTable,
+        codec::{change::RowMessageBuilder, table::MysqlCapturedTable},
+        config::MysqlCdcConfig,
+        output::{BinlogOutput, BinlogOutputClosed},
+        position::MysqlCdcPosition,
+    },
+};
+
+/// Number of rows serialized into one buffer.
+const ROWS_PER_BUFFER: u64 = 256;
+/// How long [`try_consistent_view`] tries to find an exact position on MySQL.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_millis(5);
+/// Interval for checking whether the snapshot is blocking DDL.
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
+/// Tables up to this size are read without pausing for slow sinks.
+const SMALL_TABLE_BYTES: u64 = 256 << 10;
+
+/// The reason the CDC task stops.
+pub(crate) enum BinlogTaskExit {
+    /// The receiver was dropped.
+    Closed,
+    Failed(ConnectorError),
+}
+
+impl From<BinlogOutputClosed> for BinlogTaskExit {
+    fn from(_: BinlogOutputClosed) -> Self {
+        Self::Closed
+    }
+}
+
+impl<T: Into<ConnectorError>> From<T> for BinlogTaskExit {
+    fn from(error: T) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+/// I11: rejects a table whose engine would block writers for the duration of the snapshot.
+pub(crate) fn check_engine(table: &MysqlCatalogTable) -> Result<(), ConnectorError> {
+    if !table.reads_block_writers() || table.bytes <= SMALL_TABLE_BYTES {
+        return Ok(());
+    }
+    let message = format!(
+        "{} has no usable primary key and uses the {} engine, so its snapshot would block writers until it ends",
+        table.quoted_name(),
+        table.engine
+    );
+    let fix = format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted_name());
+    Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix))
+}
+
+/// Opens a consistent view of the tables and returns it with the matching binlog position. Returns
+/// `None` if logged rows are not visible yet, or if the position cannot be determined right now.
+/// I11: takes no locks.
+pub(crate) async fn try_consistent_view(
+    config: &MysqlCdcConfig,
+    tables: &[MysqlCatalogTable],
+) -> Result<Option<(MysqlSession, BinlogCoordinates)>, ConnectorError> {
+    let (mut session, mut other) = (connect(config).await?, connect(config).await?);
+    let deadline = Instant::now() + ATTEMPT_TIMEOUT;
+    while Instant::now() < deadline {
+        let before = xa::commit_count(&mut other).await?;
+        if before.is_none() {
+            break;
+        }
+        let at = if session.is_mariadb() {
+            Some(begin_snapshot(&mut session).await?)
+        } else {
+            visibility::try_exact_snapshot((&mut session, &mut other), tables, deadline).await?
+        };
+        if let Some(at) = at
+            && xa::commit_count(&mut other).await? == before
+        {
+            return Ok(Some((session, at)));
+        }
+        session.run("ROLLBACK").await?;
+        sleep(RETRY_DELAY).await;
+    }
+    Ok(None)
+}
+
+/// Emits all rows. Each row's position is `base` with the snapshot's row count advanced by one.
+///
+/// Returns the number of completed tables. I11: the snapshot aborts when it blocks DDL, because
+/// every other statement on the table queues behind that DDL, and a slow sink could stall them
+/// indefinitely.
+pub(crate) async fn emit_tables(
+    (config, mut session): (&MysqlCdcConfig, MysqlSession),
+    tables: &[MysqlCatalogTable],
+    output: &mut BinlogOutput,
+    base: &mut MysqlCdcPosition,
+) -> Result<usize, BinlogTaskExit> {
+    let id_prefix = base.copy.as_ref().map(|copy| copy.began.clone());
+    session.run("SAVEPOINT unlocked").await?;
+    for (done, found) in tables.iter().enumerate() {
+        let table = MysqlCapturedTable::new(&found.database, &found.name, found.columns.clone());
+        let id_prefix = id_prefix.as_deref().unwrap_or_default();
+        let name = format!("{id_prefix}:{}.{}", found.database, found.name);
+        let sql = format!(
+            "SELECT {} FROM {}",
+            found.select_list(),
+            found.quoted_name()
+        );
+        let (mut changes, mut index) = (RowMessageBuilder::default(), 0);
+        let mut ddl_blocked = pin!(until_ddl_waits(config, found));
+        let has_rows = session.query_with_timeout(&sql, READ_TIMEOUT).await?;
+        while has_rows && let Some(row) = session.next_row_with_timeout(READ_TIMEOUT).await? {
+            let result = changes.push_text_row(&table, row.fields(), (&name, &mut index));
+            result.map_err(|error| {
+                ConnectorError::new(ErrorKind::Corrupt, format!("`{name}`: {error}"))
+            })?;
+            if index % ROWS_PER_BUFFER == 0 {
+                emit_rows(&mut changes, &table, output, base);
+            }
+            if !output.is_full() || found.bytes <= SMALL_TABLE_BYTES && found.reads_block_writers()
+            {
+                continue;
+            }
+            let mut sent = pin!(output.send(false));
+            tokio::select! {
+                biased;
+                () = &mut ddl_blocked => {
+                    drop(session);
+                    tracing::info!(table = found.quoted_name(), "snapshot is blocking DDL; aborting and retrying later");
+                    sent.await?;
+                    return Ok(done);
+                }
+                sent = &mut sent => sent?,
+            }
+        }
+        emit_rows(&mut changes, &table, output, base);
+        // Release the table's metadata lock but keep the snapshot, as
+        // `mysqldump --single-transaction` does.
+        session.run("ROLLBACK TO SAVEPOINT unlocked").await?;
+    }
+    drop(session);
+    output.send(false).await?;
+    Ok(tables.len())
+}
+
+fn emit_rows(
+    changes: &mut RowMessageBuilder,
+    table: &MysqlCapturedTable,
+    output: &mut BinlogOutput,
+    base: &mut MysqlCdcPosition,
+) {
+    let mut messages = changes.finish(table, None).peekable();
+    while let Some(message) = messages.next() {
+        if let Some(copy) = &mut base.copy {
+            copy.rows += 1;
+        }
+        output.push_at(message, base.clone(), messages.peek().is_none());
+    }
+}
+
+/// Completes when DDL is waiting for a lock on the table.
+async fn until_ddl_waits(config: &MysqlCdcConfig, table: &MysqlCatalogTable) {
+    let mut has_warned = false;
+    loop {
+        sleep(PROBE_INTERVAL).await;
+        match probe(config, table).await {
+            Ok(()) => return,
+            Err(_) if has_warned => {}
+            Err(error) => {
+                has_warned = true;
+                let (table, error) = (table.quoted_name(), error.report());
+                tracing::warn!(
+                    table,
+                    error,
+                    "cannot check for lock waits, so the snapshot may block DDL"
+                );
+            }
+        }
+    }
+}
+
+/// Repeats an empty SELECT on the table until it would block. Inspecting other sessions requires
+/// privileges, but any new reader queues behind waiting DDL.
+async fn probe(config: &MysqlCdcConfig, table: &MysqlCatalogTable) -> Result<(), ConnectorError> {
+    let mut session = connect(config).await?;
+    // MySQL rounds this up to one second.
+    session.run("SET lock_wait_timeout = 0").await?;
+    let sql = format!("SELECT 1 FROM {} LIMIT 0", table.quoted_name());
+    loop {
+        match session.run(&sql).await {
+            Err(failure) if is_lock_conflict(&failure) => return Ok(()),
+            result => result?,
+        }
+        sleep(PROBE_INTERVAL).await;
+    }
+}

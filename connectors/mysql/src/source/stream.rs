@@ -1,0 +1,11 @@
+//! The binlog stream.
+//!
+//! [`task`] streams the binlog and interleaves snapshot rows. [`replica`] requests the binlog from
+//! the server, or from another one after a [`failover`]. [`decoder`] interprets events, with
+//! [`statement`] for SQL text.
+
+mod decoder;
+mod failover;
+pub(crate) mod replica;
+mod statement;
+pub(crate) mod task;

@@ -1,0 +1,267 @@
+//! Connects to a server and configures the session for writing or for read-only use.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    io,
+    time::Duration,
+};
+
+use hermod_connectors_kit::connection::proxy::{ProxySelector, dial};
+use hermod_sdk::{ConnectorError, ErrorKind};
+use tokio::{net::TcpStream, task::JoinSet, time::timeout};
+use tokio_postgres::{
+    Client, Connection,
+    config::SslMode,
+    error::{Error, SqlState},
+    tls::MakeTlsConnect,
+};
+
+use super::error::{connector_error, timed_out};
+use crate::config::address::{PgConnectSettings, PgHost};
+
+/// Idle-in-transaction timeout. It aborts the transaction of an owner that is suspended while
+/// holding the lock on the offset row, so that the next owner is not blocked.
+const IDLE_IN_TRANSACTION: Duration = Duration::from_secs(15);
+
+/// Keepalive settings that let the server detect a dead client even during a COPY, where the
+/// timeout above does not apply. The server probes after 10 s of inactivity and gives up 15 s
+/// later.
+const KEEPALIVE: &str = "('tcp_keepalives_idle', '10'), ('tcp_keepalives_interval', '5'), \
+                         ('tcp_keepalives_count', '3'), ('tcp_user_timeout', '25000')";
+
+/// Settings of a read-only session. Values use the same text format as in CDC, regardless of the
+/// server's defaults.
+const READ_ONLY_SETTINGS: &str = "SET default_transaction_read_only = on; SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; \
+                       SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; SET extra_float_digits = 3";
+
+/// Whether a session writes or only reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PgAccessMode {
+    ReadWrite,
+    ReadOnly,
+}
+
+/// A client and the task that drives its connection. Dropping the task closes the connection.
+pub(crate) type PgClientHandle = (Client, JoinSet<()>);
+
+/// Connects to the first writable server.
+pub(crate) async fn connect(
+    settings: &PgConnectSettings,
+    statement_timeout_ms: u64,
+) -> Result<PgClientHandle, ConnectorError> {
+    connect_any(PgAccessMode::ReadWrite, settings, statement_timeout_ms).await
+}
+
+/// Opens a read-only session on the first reachable server, which may be a standby.
+pub(crate) async fn connect_read_only(
+    settings: &PgConnectSettings,
+    statement_timeout_ms: u64,
+) -> Result<PgClientHandle, ConnectorError> {
+    connect_any(PgAccessMode::ReadOnly, settings, statement_timeout_ms).await
+}
+
+async fn connect_any(
+    access_mode: PgAccessMode,
+    settings: &PgConnectSettings,
+    statement_timeout_ms: u64,
+) -> Result<PgClientHandle, ConnectorError> {
+    let mut servers: Vec<_> = settings.servers.iter().collect();
+    if settings.is_random {
+        let random = RandomState::new();
+        servers.sort_by_cached_key(|server| random.hash_one(server.display_name()));
+    }
+    let mut errors = Vec::new();
+    for server in servers {
+        let attempt = connect_to(access_mode, settings, server, statement_timeout_ms);
+        let result = timeout(settings.connect_timeout, attempt).await;
+        let operation = || format!("connecting to `{}`", server.display_name());
+        match result.unwrap_or_else(|_| Err(timed_out(&operation(), settings.connect_timeout))) {
+            Ok(connected) => return Ok(connected),
+            Err(error) => errors.push(error),
+        }
+    }
+    if errors.len() > 1 {
+        let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
+        let message = format!(
+            "cannot connect to any server of `{}`: {}",
+            settings.display_name,
+            reports.join("; ")
+        );
+        return Err(ConnectorError::new(errors[0].kind(), message));
+    }
+    let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
+    Err(errors.pop().unwrap_or_else(no_hosts))
+}
+
+async fn connect_to(
+    access_mode: PgAccessMode,
+    settings: &PgConnectSettings,
+    server: &PgHost,
+    statement_timeout_ms: u64,
+) -> Result<PgClientHandle, ConnectorError> {
+    let mut options = settings.options.clone();
+    options.host(&server.host).port(server.port);
+    if let Some(ip) = server.address {
+        options.hostaddr(ip);
+    }
+    // Unix sockets do not use TLS.
+    let modes = if server.is_unix_socket() {
+        &[SslMode::Disable]
+    } else {
+        settings.modes
+    };
+    let mut modes = modes.iter().peekable();
+    let (client, task) = loop {
+        let Some(mode) = modes.next() else {
+            return Err(ConnectorError::new(
+                ErrorKind::Internal,
+                "no TLS mode is left to try",
+            ));
+        };
+        let stream = match &settings.proxy {
+            Some(proxy) if !server.is_unix_socket() => {
+                Some(connect_via_proxy(settings, server, proxy).await?)
+            }
+            _ => None,
+        };
+        match open(settings, server, options.ssl_mode(*mode), stream).await {
+            Ok(connected) => break connected,
+            // `pg_hba.conf` may require the other TLS mode.
+            Err(error)
+                if modes.peek().is_some()
+                    && error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {}
+            Err(error) => return Err(connect_error(settings, server, error)),
+        }
+    };
+    if access_mode == PgAccessMode::ReadOnly {
+        let limit = format!("SET statement_timeout = {statement_timeout_ms}; {READ_ONLY_SETTINGS}");
+        let set = client.batch_execute(&limit).await;
+        set.map_err(connector_error)?;
+        return Ok((client, task));
+    }
+    ensure_writable(&client, server).await?;
+    configure_session(&client, statement_timeout_ms)
+        .await
+        .map_err(connector_error)?;
+    Ok((client, task))
+}
+
+/// Connects through a proxy.
+async fn connect_via_proxy(
+    settings: &PgConnectSettings,
+    server: &PgHost,
+    proxy: &ProxySelector,
+) -> Result<TcpStream, ConnectorError> {
+    let ip = server.address.map(|ip| ip.to_string());
+    let host = ip.as_deref().unwrap_or(&server.host);
+    let stream = dial(Some(proxy), host, server.port).await;
+    stream
+        .and_then(|stream| {
+            stream.set_nodelay(true)?;
+            settings.set_keepalive(&stream)?;
+            Ok(stream)
+        })
+        .map_err(|error| {
+            let message = format!("cannot connect to `{}`", server.display_name());
+            ConnectorError::new(
+                hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
+                message,
+            )
+            .with_source(error)
+        })
+}
+
+/// Authenticates over the given stream, or lets the driver open its own.
+async fn open(
+    settings: &PgConnectSettings,
+    server: &PgHost,
+    options: &tokio_postgres::Config,
+    stream: Option<TcpStream>,
+) -> Result<PgClientHandle, Error> {
+    let Some(stream) = stream else {
+        let (client, connection) = options.connect(settings.tls.clone()).await?;
+        return Ok((client, spawn_connection(connection)));
+    };
+    let mut tls = settings.tls.clone();
+    let Ok(tls) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
+    let (client, connection) = options.connect_raw(stream, tls).await?;
+    Ok((client, spawn_connection(connection)))
+}
+
+/// Spawns a task that drives a connection until the task is dropped.
+fn spawn_connection<S, T>(connection: Connection<S, T>) -> JoinSet<()>
+where
+    Connection<S, T>: Future<Output = Result<(), Error>> + Send + 'static,
+{
+    let mut task = JoinSet::new();
+    task.spawn(async move {
+        if let Err(error) = connection.await {
+            tracing::debug!(%error, "the connection to PostgreSQL ended");
+        }
+    });
+    task
+}
+
+/// Converts a connection failure into an error with a troubleshooting hint.
+fn connect_error(settings: &PgConnectSettings, server: &PgHost, error: Error) -> ConnectorError {
+    if error.as_db_error().is_some() {
+        return connector_error(error);
+    }
+    let source = std::error::Error::source(&error);
+    let cause = source.and_then(|source| source.downcast_ref::<io::Error>());
+    let hint = match cause.map(io::Error::kind) {
+        Some(io::ErrorKind::ConnectionRefused) => {
+            "; check that the server is running and that the host and port are correct"
+        }
+        Some(io::ErrorKind::NotFound) => "; the socket directory has no socket for this port",
+        Some(io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
+            "; the server closed the connection, so check that it is PostgreSQL and supports \
+             the configured `sslmode`"
+        }
+        _ => "",
+    };
+    let name = settings.options.get_dbname().map(|name| format!("/{name}"));
+    let message = format!(
+        "cannot connect to `{}{}`{hint}",
+        server.display_name(),
+        name.unwrap_or_default()
+    );
+    ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+}
+
+async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), ConnectorError> {
+    let query = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
+    let row = client
+        .query_one(query, &[])
+        .await
+        .map_err(connector_error)?;
+    let is_standby: bool = row.try_get(0).map_err(connector_error)?;
+    let is_read_only: bool = row.try_get(1).map_err(connector_error)?;
+    let reason = match (is_standby, is_read_only) {
+        (true, _) => {
+            "it is a standby; connect to the primary, or list all servers separated by commas \
+             so that Hermod can find it"
+        }
+        (false, true) => "`default_transaction_read_only` is on for the server, database or user",
+        (false, false) => return Ok(()),
+    };
+    let message = format!("`{}` is read-only: {reason}", server.display_name());
+    Err(ConnectorError::new(ErrorKind::Unavailable, message))
+}
+
+async fn configure_session(client: &Client, statement_timeout_ms: u64) -> Result<(), Error> {
+    let idle = IDLE_IN_TRANSACTION.as_millis();
+    // Interpret timestamps without a time zone as UTC, regardless of the server's time zone. I3: a
+    // commit confirms a write only once it is on disk, on the primary and on its synchronous
+    // standbys, so override a weaker `synchronous_commit` default.
+    client
+        .batch_execute(&format!(
+            "SET statement_timeout = {statement_timeout_ms}; SET idle_in_transaction_session_timeout = {idle}; \
+             SET TimeZone = 'UTC'; \
+             SELECT set_config(name, value, false) FROM (VALUES {KEEPALIVE}) AS ours (name, value) \
+             JOIN pg_settings USING (name); \
+             SELECT set_config('synchronous_commit', 'on', false) \
+             WHERE current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
+        ))
+        .await
+}

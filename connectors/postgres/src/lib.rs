@@ -1,0 +1,25 @@
+//! Connectors for PostgreSQL and YugabyteDB.
+//!
+//! This crate is internal; programs use `hermod-connectors`.
+//!
+//! - [`config`]: connection settings, given as fields or as a connection string; [`client`]: opens
+//!   a connection; [`error`]: classifies server errors and attaches hints.
+//! - [`name`] and [`quote`]: identifiers and literals.
+//! - [`source`]: the `postgres_cdc` source; [`sink`]: the `postgres` and `yugabyte` sinks;
+//!   [`reader`]: rows for the `sql_query` source.
+
+mod client;
+mod config;
+mod error;
+mod name;
+mod quote;
+pub mod reader;
+mod sink;
+pub mod source;
+
+pub use config::address::connection_targets;
+pub use sink::{
+    PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
+    PostgresSink, PostgresSinkConfig, PostgresSslMode, PostgresTable, YugabyteOptions,
+    YugabyteTables,
+};

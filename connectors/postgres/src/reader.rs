@@ -1,0 +1,403 @@
+//! The PostgreSQL backend of the `sql_query` source.
+
+use async_trait::async_trait;
+use bytes::BytesMut;
+use futures_util::TryStreamExt as _;
+use hermod_connectors_sql::query::{
+    config::SqlReaderConfig,
+    cursor::SqlCursorValue,
+    reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+    rows::SqlRowEncoder,
+    select::BoundSelect,
+};
+use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind};
+use tokio::task::JoinSet;
+use tokio_postgres::{
+    Client, Error, SimpleQueryMessage, SimpleQueryRow,
+    types::{ToSql, Type},
+};
+
+use super::{error::connector_error, name::quoted};
+use crate::{
+    client::connect_read_only,
+    config::{
+        PgConnectionFields, address::PgConnectSettings, default_application_name, default_port,
+    },
+    source::codec::query_columns::{PgValueEncoder, column},
+};
+
+/// A read-only session.
+pub struct PostgresReader {
+    client: Client,
+    /// Drives the connection, and closes it when dropped.
+    _connection: JoinSet<()>,
+    columns: Vec<(ColumnKind, PgValueEncoder)>,
+    /// OID of the table being read, if the source reads a table.
+    relation: Option<u32>,
+    is_standby: bool,
+    /// Whether query parameters come from messages, rather than from previously read rows.
+    has_message_params: bool,
+}
+
+fn with_connection_fields<T>(
+    config: &SqlReaderConfig,
+    callback: impl FnOnce(&PgConnectionFields<'_>) -> T,
+) -> T {
+    let name = default_application_name();
+    callback(&PgConnectionFields {
+        connection_string: config.connection_string.as_ref(),
+        host: config.host.as_deref(),
+        port: config.port.unwrap_or(default_port()),
+        user: config.user.as_deref(),
+        password: config.password.as_ref(),
+        dbname: config.dbname.as_deref(),
+        sslmode: config.sslmode,
+        sslrootcert: config.sslrootcert.as_deref(),
+        tls: config.tls.as_ref(),
+        proxy: config.proxy.as_ref(),
+        application_name: &name,
+        timeout_ms: config.timeout_ms,
+        connect_timeout_ms: config.connect_timeout_ms,
+    })
+}
+
+/// Validates the connection settings.
+pub fn check(config: &SqlReaderConfig, problems: &mut ConfigProblems) {
+    with_connection_fields(config, |access| access.check(problems));
+}
+
+/// Converts a query error, adding a remedy where one is known.
+///
+/// Source: PostgreSQL manual, appendix A.
+fn query_error(error: Error) -> ConnectorError {
+    let Some(db) = error.as_db_error() else {
+        return connector_error(error);
+    };
+    let code = db.code().code().to_owned();
+    let remedy = match &*code {
+        "42P01" => "correct `table` or `query`; names are case-sensitive",
+        "42703" => "correct `query`, `key` or `incremental_column`",
+        "42501" => "grant the user SELECT on the table and USAGE on its schema",
+        "42601" | "42702" | "42P10" => {
+            "correct `query`: it must be a single SELECT with unique column names"
+        }
+        "25006" => "`query` must be read-only",
+        "57014" => "create an index on the ordering columns, or raise `timeout_ms`",
+        _ => return connector_error(error),
+    };
+    let message = format!("PostgreSQL error: {} ({code})", db.message());
+    let kind = connector_error(error).kind();
+    ConnectorError::new(kind, message).with_mend(remedy)
+}
+
+impl PostgresReader {
+    pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
+        let address = with_connection_fields(config, PgConnectSettings::resolve)?;
+        let (client, connection) = connect_read_only(&address, config.timeout_ms).await?;
+        Ok(Self {
+            client,
+            _connection: connection,
+            columns: Vec::new(),
+            relation: None,
+            is_standby: false,
+            has_message_params: false,
+        })
+    }
+
+    async fn rows(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, ConnectorError> {
+        let messages = self.client.simple_query(sql).await.map_err(query_error)?;
+        let row = |message| match message {
+            SimpleQueryMessage::Row(row) => Some(row),
+            _ => None,
+        };
+        Ok(messages.into_iter().filter_map(row).collect())
+    }
+
+    /// Returns the SQL names of types, given their OIDs and modifiers.
+    async fn type_names(&self, ids: &str, modifiers: &str) -> Result<Vec<String>, ConnectorError> {
+        self.query_strings(&format!(
+            "SELECT format_type(id, modifier) FROM unnest('{{{ids}}}'::oid[], '{{{modifiers}}}'::int[]) \
+             WITH ORDINALITY AS t (id, modifier, at) ORDER BY at"
+        ))
+        .await
+    }
+
+    /// Converts an error of a parameterized statement.
+    fn parameter_error(&self, error: Error) -> ConnectorError {
+        let code = error.code().map(|code| code.code().to_owned());
+        // Data exceptions.
+        match code.filter(|code| self.has_message_params && code.starts_with("22")) {
+            Some(code) => {
+                let message = format!("PostgreSQL cannot compare the given value ({code})");
+                ConnectorError::new(ErrorKind::Rejected, message)
+            }
+            None => query_error(error),
+        }
+    }
+
+    async fn query_strings(&self, sql: &str) -> Result<Vec<String>, ConnectorError> {
+        let rows = self.rows(sql).await?;
+        Ok(rows.iter().map(|row| text(row, 0)).collect())
+    }
+
+    /// Adds a table's name, nullability and key from the catalog.
+    async fn load_table_info(
+        &mut self,
+        table: u32,
+        description: &mut SqlResultDescription,
+    ) -> Result<(), ConnectorError> {
+        let rows = self
+            .rows(&format!(
+                "SELECT n.nspname, c.relname, c.relkind IN ('r', 'p') FROM pg_class c \
+                 JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = {table}"
+            ))
+            .await?;
+        if let Some(row) = rows.first() {
+            description.schema = text(row, 0).into();
+            description.table = text(row, 1).into();
+            self.relation = (text(row, 2) == "t").then_some(table);
+        }
+        let required = self
+            .query_strings(&format!(
+                "SELECT attname FROM pg_attribute WHERE attrelid = {table} AND attnum > 0 AND attnotnull"
+            ))
+            .await?;
+        for column in &mut description.columns {
+            column.nullable = !required.iter().any(|name| column.name == **name);
+        }
+        description.key = self
+            .query_strings(&format!(
+                "SELECT a.attname FROM (SELECT i.indkey, i.indnkeyatts FROM pg_index i WHERE i.indrelid = {table} \
+                 AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
+                 AND NOT EXISTS (SELECT FROM pg_attribute n WHERE n.attrelid = {table} AND n.attnum = ANY (i.indkey) \
+                 AND NOT n.attnotnull) ORDER BY i.indisprimary DESC, i.indexrelid LIMIT 1) i, \
+                 unnest(i.indkey) WITH ORDINALITY AS k (number, at) \
+                 JOIN pg_attribute a ON a.attrelid = {table} AND a.attnum = k.number WHERE k.at <= i.indnkeyatts ORDER BY k.at"
+            ))
+            .await?;
+        Ok(())
+    }
+}
+
+fn text(row: &SimpleQueryRow, index: usize) -> String {
+    row.get(index).unwrap_or_default().to_owned()
+}
+
+fn mark(kind: ColumnKind, value: &str) -> SqlCursorValue {
+    match kind {
+        // Hex digits sort in the same order as the bytes they encode.
+        ColumnKind::Uuid | ColumnKind::Bytes => SqlCursorValue::Plain(value.to_owned()),
+        _ => SqlCursorValue::from_text(kind, value.as_bytes()),
+    }
+}
+
+#[async_trait]
+impl SqlQueryReader for PostgresReader {
+    async fn describe(
+        &mut self,
+        origin: &SqlQueryOrigin,
+    ) -> Result<SqlResultDescription, ConnectorError> {
+        let sql = match origin {
+            SqlQueryOrigin::Table(name) => format!("SELECT * FROM {}", name.quoted(quoted)),
+            SqlQueryOrigin::Query(query) => query.clone(),
+        };
+        let statement = self.client.prepare(&sql).await.map_err(query_error)?;
+        if !statement.params().is_empty() {
+            let message = "`query` contains parameter placeholders, but no values are bound";
+            return Err(ConnectorError::new(ErrorKind::Auth, message)
+                .with_mend("remove `$1`; Hermod wraps the query in its own filter for rows that were already read"));
+        }
+        let driver_column = statement.columns();
+        let join_with = |value: &dyn Fn(&tokio_postgres::Column) -> String| {
+            driver_column
+                .iter()
+                .map(value)
+                .collect::<Vec<_>>()
+                .join(",")
+        };
+        let ids = join_with(&|column| column.type_().oid().to_string());
+        let modifiers = join_with(&|column| column.type_modifier().to_string());
+        let type_names = self.type_names(&ids, &modifiers).await?;
+        let described = driver_column
+            .iter()
+            .zip(type_names)
+            .map(|(driver_column, type_name)| {
+                column(
+                    driver_column.name(),
+                    (driver_column.type_(), driver_column.type_modifier()),
+                    type_name,
+                )
+            });
+        let (columns, encoder): (Vec<Column>, Vec<PgValueEncoder>) = described.unzip();
+        let kinds = columns.iter().map(|column| column.kind);
+        self.columns = kinds.zip(encoder).collect();
+        let server = self
+            .rows("SELECT current_database(), pg_is_in_recovery()")
+            .await?;
+        let mut description = SqlResultDescription {
+            columns,
+            ..SqlResultDescription::default()
+        };
+        if let Some(row) = server.first() {
+            description.database = text(row, 0).into();
+            self.is_standby = text(row, 1) == "t";
+        }
+        self.relation = None;
+        let table = driver_column
+            .first()
+            .and_then(tokio_postgres::Column::table_oid);
+        if let (SqlQueryOrigin::Table(_), Some(table)) = (origin, table) {
+            self.load_table_info(table, &mut description).await?;
+        }
+        Ok(description)
+    }
+
+    fn quote_identifier(&self, name: &str) -> String {
+        quoted(name)
+    }
+
+    fn placeholder(&self, number: usize, column: &Column) -> String {
+        format!("${number}::{}", column.native)
+    }
+
+    async fn describe_parameters(
+        &mut self,
+        sql: &str,
+        _: usize,
+    ) -> Result<Vec<Column>, ConnectorError> {
+        self.has_message_params = true;
+        let statement = self.client.prepare(sql).await.map_err(query_error)?;
+        let types = statement.params();
+        let join_with =
+            |value: &dyn Fn(&Type) -> String| types.iter().map(value).collect::<Vec<_>>().join(",");
+        let ids = join_with(&|kind| kind.oid().to_string());
+        let type_names = self
+            .type_names(&ids, &join_with(&|_| "-1".to_owned()))
+            .await?;
+        let described = types.iter().zip(type_names);
+        Ok(described
+            .map(|(kind, type_name)| column("", (kind, -1), type_name).0)
+            .collect())
+    }
+
+    fn typed_null(&self, column: &Column) -> String {
+        format!("NULL::{}", column.native)
+    }
+
+    async fn read(
+        &mut self,
+        select: &BoundSelect,
+        rows: &mut SqlRowEncoder,
+    ) -> Result<(), ConnectorError> {
+        // Only the simple query protocol returns values in text format, and it has no parameters,
+        // so bind them to a cursor.
+        let mut fetch = &*select.sql;
+        if !select.values.is_empty() {
+            let texts: Vec<&str> = select.values.iter().map(SqlCursorValue::text).collect();
+            let values = texts
+                .iter()
+                .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT));
+            let values: Vec<_> = values.collect();
+            let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
+            let started = self.client.batch_execute("BEGIN READ ONLY").await;
+            started.map_err(query_error)?;
+            let declared = self.client.execute_typed(&declare, &values).await;
+            declared.map_err(|error| self.parameter_error(error))?;
+            fetch = "FETCH ALL FROM hermod_rows";
+        }
+        let to_error = |error| self.parameter_error(error);
+        let messages = self
+            .client
+            .simple_query_raw(fetch)
+            .await
+            .map_err(to_error)?;
+        let mut messages = std::pin::pin!(messages);
+        let mut buffer = BytesMut::new();
+        while let Some(message) = messages.try_next().await.map_err(to_error)? {
+            let SimpleQueryMessage::Row(row) = message else {
+                continue;
+            };
+            for (index, (kind, encoder)) in self.columns.iter().enumerate() {
+                let Some(value) = row.get(index) else {
+                    rows.null();
+                    continue;
+                };
+                rows.value(
+                    || mark(*kind, value),
+                    |out| {
+                        buffer.clear();
+                        let is_json_null = encoder.write(&mut buffer, value.as_bytes());
+                        out.extend_from_slice(&buffer);
+                        is_json_null
+                    },
+                );
+            }
+            rows.finish_row();
+        }
+        if !select.values.is_empty() {
+            self.client
+                .batch_execute("COMMIT")
+                .await
+                .map_err(to_error)?;
+        }
+        Ok(())
+    }
+
+    async fn first_value(
+        &mut self,
+        select: &BoundSelect,
+        column: &Column,
+    ) -> Result<Option<SqlCursorValue>, ConnectorError> {
+        let rows = self.rows(&select.sql).await?;
+        let value = rows.first().and_then(|row| row.get(0));
+        Ok(value.map(|value| mark(column.kind, value)))
+    }
+
+    /// A transaction that inserts into a table holds a lock on it from before the row gets its
+    /// sequence number until the transaction ends.
+    ///
+    /// Source: PostgreSQL manual, "Table-Level Locks"; `FirstNormalObjectId` in `access/transam.h`.
+    async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
+        // A standby cannot see the primary's writers.
+        if self.is_standby {
+            return Ok(None);
+        }
+        let tables = match self.relation {
+            Some(table) => format!(
+                "IN (WITH RECURSIVE tree AS (SELECT {table}::oid AS id UNION SELECT i.inhrelid FROM pg_inherits i \
+                 JOIN tree ON i.inhparent = tree.id) SELECT id FROM tree)"
+            ),
+            None => ">= 16384".to_owned(),
+        };
+        let sql = format!(
+            "SELECT DISTINCT virtualtransaction FROM pg_locks WHERE locktype = 'relation' AND granted \
+             AND mode IN ('RowExclusiveLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock') \
+             AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relation {tables}"
+        );
+        self.query_strings(&sql).await.map(Some)
+    }
+
+    fn open_transactions_hint(&self) -> &'static str {
+        "connect to the primary, or set `lag_ms` to the maximum transaction duration"
+    }
+
+    async fn tables(&mut self) -> Result<Vec<Dataset>, ConnectorError> {
+        let rows = self
+            .rows(
+                "SELECT n.nspname, c.relname, CASE WHEN c.relkind IN ('v', 'm') THEN 'view' ELSE 'table' END, \
+                 c.reltuples::bigint, pg_table_size(c.oid) FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+                 WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname <> 'information_schema' AND n.nspname NOT LIKE 'pg\\_%' \
+                 AND has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') \
+                 ORDER BY 1, 2 LIMIT 1000",
+            )
+            .await?;
+        let dataset = |row: &SimpleQueryRow| {
+            let mut dataset = Dataset::new(text(row, 2), text(row, 0), text(row, 1));
+            // `reltuples` is -1 if the table has never been analyzed.
+            dataset.rows = text(row, 3).parse().ok();
+            dataset.bytes = text(row, 4).parse().ok();
+            dataset
+        };
+        Ok(rows.iter().map(dataset).collect())
+    }
+}

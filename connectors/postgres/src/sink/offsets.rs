@@ -1,0 +1,256 @@
+//! The offset table in PostgreSQL, which stores the sink's committed offsets.
+
+use bytes::Bytes;
+use hermod_connectors_kit::offset::{LockedSqlOffset, fenced, from_db_integer, to_db_integer};
+use hermod_connectors_sql::sink::{error::SqlTransactionError, origins::TableOriginSet};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership, Text,
+};
+use tokio_postgres::{Client, Row, Statement, types::ToSql};
+
+use crate::error::{connector_error, transaction_error};
+
+/// Statements that lock and update a stream's offset row.
+pub(crate) struct PgOffsetStatements {
+    lock: Statement,
+    update: Statement,
+}
+
+/// Returns the statement that creates the offset table. Pages are left half empty, so that the
+/// rows, which change with every batch, get HOT updates.
+pub(crate) fn create_sql(table: &str) -> String {
+    format!(
+        "CREATE TABLE IF NOT EXISTS {table} (workflow text NOT NULL, sink text NOT NULL, stream text NOT NULL, \
+         epoch bigint NOT NULL, sequence bigint, position bytea, updated_at timestamptz NOT NULL DEFAULT now(), \
+         PRIMARY KEY (workflow, sink, stream)) WITH (fillfactor = 50)"
+    )
+}
+
+impl PgOffsetStatements {
+    pub(crate) async fn prepare(
+        client: &Client,
+        table: &str,
+    ) -> Result<Self, tokio_postgres::Error> {
+        let row = "workflow = $1 AND sink = $2 AND stream = $3";
+        let lock = format!("SELECT epoch, sequence FROM {table} WHERE {row} FOR UPDATE");
+        let update = format!(
+            "UPDATE {table} SET epoch = $4, sequence = GREATEST(sequence, $5), \
+             position = COALESCE($6, position), updated_at = now() WHERE {row}"
+        );
+        Ok(Self {
+            lock: client.prepare(&lock).await?,
+            update: client.prepare(&update).await?,
+        })
+    }
+
+    /// Starts a transaction and locks the offset row. `owner` is the workflow and sink.
+    pub(crate) async fn begin(
+        &self,
+        client: &Client,
+        owner: (&str, &str),
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        let stream = &*batch.token.stream;
+        let key: [&(dyn ToSql + Sync); 3] = [&owner.0, &owner.1, &stream];
+        let (started, row) = tokio::join!(
+            biased;
+            client.batch_execute("BEGIN ISOLATION LEVEL READ COMMITTED"),
+            client.query_opt(&self.lock, &key),
+        );
+        started.map_err(connector_error)?;
+        let row = row.map_err(connector_error)?;
+        check_epoch(row.as_ref(), stream, batch.token.epoch)
+    }
+
+    /// Updates the offset in the same transaction as the data, and commits both atomically.
+    pub(crate) async fn commit(
+        &self,
+        client: &Client,
+        owner: (&str, &str),
+        batch: &Batch,
+        last: u64,
+        position: Option<&Position>,
+    ) -> Result<(), SqlTransactionError> {
+        let stream = &*batch.token.stream;
+        let (epoch, last) = (to_db_integer(batch.token.epoch)?, to_db_integer(last)?);
+        let position = position.map(Position::to_bytes);
+        let values: [&(dyn ToSql + Sync); 6] =
+            [&owner.0, &owner.1, &stream, &epoch, &last, &position];
+        let (updated, committed) = tokio::join!(
+            biased;
+            client.execute(&self.update, &values),
+            client.batch_execute("COMMIT"),
+        );
+        if updated.map_err(connector_error)? != 1 {
+            let message = "the offset row disappeared although it was locked";
+            return Err(ConnectorError::new(ErrorKind::Internal, message).into());
+        }
+        committed.map_err(transaction_error)
+    }
+}
+
+/// Reads a locked offset row, and rejects the batch if this writer has been fenced.
+fn check_epoch(
+    row: Option<&Row>,
+    stream: &str,
+    epoch: u64,
+) -> Result<LockedSqlOffset, ConnectorError> {
+    let read = |row: &Row| Ok((row.try_get("epoch")?, row.try_get("sequence")?));
+    let row = row.map(read).transpose().map_err(connector_error)?;
+    LockedSqlOffset::from_row(row, stream, epoch)
+}
+
+/// Claims the sink under a lease's epoch in one transaction, and returns the committed offsets of
+/// its streams.
+pub(crate) async fn claim(
+    client: &mut Client,
+    table: &str,
+    cx: &SinkContext,
+) -> Result<Vec<CommittedOffset>, ConnectorError> {
+    if cx.stream.is_empty() {
+        let message = "the stream name must not be empty, because the empty name is reserved for the fence row";
+        return Err(ConnectorError::new(ErrorKind::Internal, message));
+    }
+    let transaction = client.transaction().await.map_err(connector_error)?;
+    let (workflow, sink, stream) = (&*cx.workflow, &*cx.sink, &*cx.stream);
+    let epoch = to_db_integer(cx.epoch)?;
+    let sink_filter = "workflow = $1 AND sink = $2";
+
+    // I5: lock the fence row first, so that two writers never raise epochs concurrently.
+    let insert = format!(
+        "INSERT INTO {table} (workflow, sink, stream, epoch) VALUES ($1, $2, $3, $4) ON CONFLICT DO NOTHING"
+    );
+    transaction
+        .execute(&insert, &[&workflow, &sink, &"", &0_i64])
+        .await
+        .map_err(connector_error)?;
+    let fence = format!("SELECT epoch FROM {table} WHERE {sink_filter} AND stream = '' FOR UPDATE");
+    let row = transaction
+        .query_one(&fence, &[&workflow, &sink])
+        .await
+        .map_err(connector_error)?;
+    let fence = from_db_integer(row.try_get(0).map_err(connector_error)?)?;
+    if fence > cx.epoch {
+        return Err(fenced("", fence, cx.epoch));
+    }
+
+    match cx.tenure {
+        // Fence all rows, including those of streams that other nodes are still writing.
+        SinkOwnership::Owner => {
+            let bump_epoch = format!(
+                "UPDATE {table} SET epoch = $3, updated_at = now() WHERE {sink_filter} AND epoch < $3"
+            );
+            transaction
+                .execute(&bump_epoch, &[&workflow, &sink, &epoch])
+                .await
+        }
+        SinkOwnership::Drain => {
+            let bump_epoch = format!(
+                "UPDATE {table} SET epoch = $4, updated_at = now() \
+                 WHERE {sink_filter} AND stream = $3 AND epoch < $4"
+            );
+            transaction
+                .execute(&bump_epoch, &[&workflow, &sink, &stream, &epoch])
+                .await
+        }
+    }
+    .map_err(connector_error)?;
+    transaction
+        .execute(&insert, &[&workflow, &sink, &stream, &epoch])
+        .await
+        .map_err(connector_error)?;
+
+    let list = format!(
+        "SELECT stream, epoch, sequence, position FROM {table} WHERE {sink_filter} AND stream <> '' ORDER BY stream"
+    );
+    let rows = transaction
+        .query(&list, &[&workflow, &sink])
+        .await
+        .map_err(connector_error)?;
+    let mut offsets = Vec::new();
+    for row in &rows {
+        let name: &str = row.try_get(0).map_err(connector_error)?;
+        let row_epoch = from_db_integer(row.try_get(1).map_err(connector_error)?)?;
+        if name == stream && row_epoch > cx.epoch {
+            return Err(fenced(stream, row_epoch, cx.epoch));
+        }
+        offsets.extend(parse_committed(row, name, row_epoch)?);
+    }
+    transaction.commit().await.map_err(connector_error)?;
+    Ok(offsets)
+}
+
+/// Rewinds a stream's offset to an earlier sequence number, unless this writer has been fenced.
+pub(crate) async fn rewind(
+    client: &Client,
+    table: &str,
+    cx: &SinkContext,
+    last: Option<u64>,
+) -> Result<(), ConnectorError> {
+    let sql = format!(
+        "UPDATE {table} SET sequence = $5, updated_at = now() \
+         WHERE workflow = $1 AND sink = $2 AND stream = $3 AND epoch = $4"
+    );
+    let (workflow, sink, stream) = (&*cx.workflow, &*cx.sink, &*cx.stream);
+    let (epoch, last) = (
+        to_db_integer(cx.epoch)?,
+        last.map(to_db_integer).transpose()?,
+    );
+    let values: [&(dyn ToSql + Sync); 5] = [&workflow, &sink, &stream, &epoch, &last];
+    let changed = client.execute(&sql, &values).await;
+    if changed.map_err(connector_error)? == 0 {
+        // I5: a newer owner has raised the epoch.
+        let message = format!("the stream `{stream}` is no longer owned under epoch {epoch}");
+        return Err(ConnectorError::new(ErrorKind::Fenced, message));
+    }
+    Ok(())
+}
+
+/// Adds origins to those recorded in the sink's fence row, and returns all of them.
+pub(crate) async fn record_origins(
+    client: &mut Client,
+    table: &str,
+    cx: &SinkContext,
+    new: &TableOriginSet,
+) -> Result<TableOriginSet, ConnectorError> {
+    let fence = "workflow = $1 AND sink = $2 AND stream = ''";
+    let (workflow, sink) = (&*cx.workflow, &*cx.sink);
+    let transaction = client.transaction().await.map_err(connector_error)?;
+    let select = format!("SELECT position FROM {table} WHERE {fence} FOR UPDATE");
+    let row = transaction.query_opt(&select, &[&workflow, &sink]).await;
+    let stored_origins = row
+        .and_then(|row| row.map(|row| row.try_get(0)).transpose())
+        .map_err(connector_error)?;
+    let stored_origins: Option<Vec<u8>> = stored_origins.flatten();
+    let mut all = TableOriginSet::from_bytes(&stored_origins.unwrap_or_default())?;
+    if all.merge(new) {
+        let update = format!("UPDATE {table} SET position = $3 WHERE {fence}");
+        transaction
+            .execute(&update, &[&workflow, &sink, &all.to_bytes()])
+            .await
+            .map_err(connector_error)?;
+    }
+    transaction.commit().await.map_err(connector_error)?;
+    Ok(all)
+}
+
+/// Parses an offset row. Returns `None` if its stream has not committed anything yet.
+fn parse_committed(
+    row: &Row,
+    stream: &str,
+    epoch: u64,
+) -> Result<Option<CommittedOffset>, ConnectorError> {
+    let last: Option<i64> = row.try_get(2).map_err(connector_error)?;
+    let position: Option<Vec<u8>> = row.try_get(3).map_err(connector_error)?;
+    let Some(last) = last else { return Ok(None) };
+    // An unreadable position is `Corrupt`, never treated as absent.
+    let position = position
+        .map(|bytes| Position::from_bytes(&Bytes::from(bytes)))
+        .transpose()?;
+    Ok(Some(CommittedOffset {
+        stream: Text::from(stream),
+        epoch,
+        last: from_db_integer(last)?,
+        position,
+    }))
+}

@@ -1,0 +1,383 @@
+//! The PostgreSQL backend of the shared SQL sink, in which messages select their target tables.
+
+mod column_type;
+mod ddl;
+pub(crate) mod describe;
+mod encoding;
+mod statement;
+
+use std::{collections::HashMap, pin::pin, time::Duration};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures_util::future::join_all;
+use hermod_connectors_kit::offset::LockedSqlOffset;
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    sink::{
+        coalesce::{SqlStatementKind, SqlWriteStep},
+        config::SqlWriteSettings,
+        error::SqlTransactionError,
+        origins::TableOriginSet,
+        store::{SqlSinkConnection, SqlSinkDatabase},
+        table::SqlTargetTable,
+    },
+};
+use hermod_sdk::{
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext,
+};
+use tokio::{task::JoinSet, time::timeout};
+use tokio_postgres::{Client, Statement, error::SqlState};
+
+use super::{
+    PostgresOptions,
+    eviction::{EvictionScope, evict},
+    load::transaction::send_copy_data,
+    offsets::{self, PgOffsetStatements},
+};
+use crate::{
+    client::connect,
+    config::address::PgConnectSettings,
+    error::{connector_error, transaction_error},
+    name::{check_length, quoted},
+};
+use ddl::run_ddl;
+use statement::PgBoundStatement;
+
+/// Timeout for closing a connection gracefully.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum number of cached prepared statements. Each table needs a few.
+const STATEMENTS_MAX: usize = 2_000;
+
+/// Connection settings and the location of the offset table.
+pub(crate) struct PgSinkBackend {
+    pub(crate) address: PgConnectSettings,
+    pub(crate) timeout: Duration,
+    /// Schema of the offset table. Defaults to the first schema in the search path.
+    pub(crate) schema: Option<String>,
+    pub(crate) creates_tables: bool,
+    /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
+    /// neither taken nor inspected.
+    pub(crate) is_yugabyte: bool,
+}
+
+impl PgSinkBackend {
+    pub(crate) fn from_options(
+        options: &PostgresOptions,
+        rules: &SqlWriteSettings,
+    ) -> Result<Self, ConnectorError> {
+        Ok(Self {
+            address: PgConnectSettings::resolve(&options.connection_fields())?,
+            timeout: Duration::from_millis(options.timeout_ms),
+            schema: rules.route.schema().map(str::to_owned),
+            creates_tables: options.create_table,
+            is_yugabyte: false,
+        })
+    }
+}
+
+/// A connection with its prepared statements.
+pub(crate) struct PgStoreConnection {
+    pub(crate) client: Client,
+    /// The current user, quoted.
+    user: String,
+    timeout: Duration,
+    offset_table: String,
+    offset_statements: PgOffsetStatements,
+    statements: HashMap<String, Statement>,
+    driver: JoinSet<()>,
+    is_yugabyte: bool,
+}
+
+#[async_trait]
+impl SqlSinkDatabase for PgSinkBackend {
+    type Store = PgStoreConnection;
+
+    async fn connect(&self) -> Result<PgStoreConnection, ConnectorError> {
+        let limit_ms = self.timeout.as_millis() as u64;
+        let (client, connection) = connect(&self.address, limit_ms).await?;
+        // Replan every time, so that rows are looked up by key even if the table was empty when the
+        // statement was prepared.
+        let setting = "SET plan_cache_mode = force_custom_plan";
+        if let Err(error) = client.batch_execute(setting).await {
+            tracing::debug!(%error, "the server does not support `plan_cache_mode`");
+        }
+        let row = client
+            .query_one(
+                "SELECT COALESCE($1, current_schema(), 'public'), quote_ident(current_user)",
+                &[&self.schema],
+            )
+            .await
+            .map_err(connector_error)?;
+        let schema: String = row.try_get(0).map_err(connector_error)?;
+        let offset_table = format!("{}.hermod_tokens", quoted(&schema));
+        ensure_offset_table(&client, &schema, &offset_table, self).await?;
+        let offset_statements = PgOffsetStatements::prepare(&client, &offset_table).await;
+        Ok(PgStoreConnection {
+            offset_statements: offset_statements.map_err(connector_error)?,
+            client,
+            user: row.try_get(1).map_err(connector_error)?,
+            timeout: self.timeout,
+            offset_table,
+            statements: HashMap::new(),
+            driver: connection,
+            is_yugabyte: self.is_yugabyte,
+        })
+    }
+}
+
+async fn ensure_offset_table(
+    client: &Client,
+    schema: &str,
+    offset_table: &str,
+    server: &PgSinkBackend,
+) -> Result<(), ConnectorError> {
+    let query = "SELECT to_regclass($1) IS NOT NULL, to_regnamespace($2) IS NOT NULL";
+    let row = client
+        .query_one(query, &[&offset_table, &quoted(schema)])
+        .await;
+    let row = row.map_err(connector_error)?;
+    if row.try_get(0).map_err(connector_error)? {
+        return Ok(());
+    }
+    let mut statements = vec![offsets::create_sql(offset_table)];
+    if !row.try_get::<_, bool>(1).map_err(connector_error)? {
+        let schema = format!("CREATE SCHEMA IF NOT EXISTS {}", quoted(schema));
+        statements.insert(0, schema);
+    }
+    if !server.creates_tables {
+        let message = format!("the table {offset_table} does not exist");
+        let remedy = format!("set `create_table`, or run: {}", statements.join("; "));
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(remedy));
+    }
+    let name = SqlTableName {
+        schema: Some(schema.to_owned()),
+        table: "hermod_tokens".to_owned(),
+    };
+    run_ddl(client, &name, &statements, server.is_yugabyte).await
+}
+
+impl PgStoreConnection {
+    /// Terminates a former owner's session that keeps the sink's offset rows locked for too long.
+    async fn evict(&self, cx: &SinkContext, scope: EvictionScope) -> Result<(), ConnectorError> {
+        if self.is_yugabyte {
+            return Ok(());
+        }
+        evict(&self.client, &self.offset_table, cx, scope, self.timeout).await
+    }
+
+    async fn prepared(&mut self, sql: &str) -> Result<Statement, SqlTransactionError> {
+        if let Some(statement) = self.statements.get(sql) {
+            return Ok(statement.clone());
+        }
+        let statement = self.client.prepare(sql).await.map_err(transaction_error)?;
+        if self.statements.len() >= STATEMENTS_MAX {
+            self.statements.clear();
+        }
+        self.statements.insert(sql.to_owned(), statement.clone());
+        Ok(statement)
+    }
+
+    async fn copy(&mut self, step: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
+        let statement = self.prepared(&statement::copy_sql(step)).await?;
+        let text = encoding::copy_rows(step).map_err(encoding_rejection)?;
+        let started = self.client.copy_in::<_, Bytes>(&statement).await;
+        let mut copy = pin!(started.map_err(|error| self.copy_start_error(error, step))?);
+        send_copy_data(copy.as_mut(), text)
+            .await
+            .map_err(transaction_error)
+    }
+
+    /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
+    /// the table. The driver is then out of sync with the server, so no further queries can run on
+    /// this connection.
+    fn copy_start_error(
+        &self,
+        error: tokio_postgres::Error,
+        step: &SqlWriteStep<'_>,
+    ) -> ConnectorError {
+        let lacks_privilege = error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE);
+        let error = connector_error(error);
+        if !lacks_privilege {
+            return error;
+        }
+        let (table, user) = (&step.table.sql, &self.user);
+        error.with_mend(format!(
+            "GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}"
+        ))
+    }
+
+    /// Pipelines statements. If one fails, the rest fail too.
+    async fn run(
+        &mut self,
+        pending: &mut Vec<PgBoundStatement>,
+    ) -> Result<(), SqlTransactionError> {
+        let mut ready = Vec::with_capacity(pending.len());
+        for PgBoundStatement { sql, values } in pending.drain(..) {
+            ready.push((self.prepared(&sql).await?, values));
+        }
+        let client = &self.client;
+        let executions = ready.iter().map(|(statement, values)| async move {
+            client.execute_raw(statement, values).await.map(drop)
+        });
+        for result in join_all(executions).await {
+            result.map_err(transaction_error)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the rejection for a value that cannot be encoded.
+fn encoding_rejection(reason: String) -> SqlTransactionError {
+    SqlTransactionError::Rejected(hermod_connectors_sql::sink::error::SqlRowRejection {
+        is_unique_violation: false,
+        reason,
+        ambiguous: None,
+    })
+}
+
+#[async_trait]
+impl SqlSinkConnection for PgStoreConnection {
+    fn quoted(&self, name: &str) -> String {
+        quoted(name)
+    }
+
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError> {
+        for part in name.schema.iter().chain([&name.table]) {
+            let checked = check_length(part).map_err(|error| error.to_string());
+            checked.map_err(|error| ConnectorError::new(ErrorKind::Auth, error))?;
+        }
+        let mut table = describe::describe(&self.client, name).await?;
+        if let Some(table) = table.as_mut().filter(|_| self.is_yugabyte) {
+            table.allows_bulk_load = false;
+        }
+        Ok(table)
+    }
+
+    async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
+        let mut types = Vec::with_capacity(columns.len());
+        for column in columns {
+            types.push(column_type::target_type(&self.client, column).await?);
+        }
+        Ok(types)
+    }
+
+    async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError> {
+        let query = "SELECT to_regnamespace($1) IS NOT NULL";
+        let row = self.client.query_one(query, &[&quoted(name)]).await;
+        row.and_then(|row| row.try_get(0)).map_err(connector_error)
+    }
+
+    async fn execute_ddl(
+        &mut self,
+        table: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError> {
+        run_ddl(&self.client, table, statements, self.is_yugabyte).await
+    }
+
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        self.evict(cx, EvictionScope::for_ownership(cx.tenure))
+            .await?;
+        offsets::claim(&mut self.client, &self.offset_table, cx).await
+    }
+
+    async fn release_stale_locks(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
+        self.evict(cx, EvictionScope::OwnStream).await
+    }
+
+    async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
+        offsets::rewind(&self.client, &self.offset_table, cx, last).await
+    }
+
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError> {
+        offsets::record_origins(&mut self.client, &self.offset_table, cx, new).await
+    }
+
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        let owner = (&*cx.workflow, &*cx.sink);
+        self.offset_statements
+            .begin(&self.client, owner, batch)
+            .await
+    }
+
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
+        let mut pending = Vec::new();
+        let mut truncates: Vec<&SqlWriteStep<'_>> = Vec::new();
+        for step in steps {
+            if matches!(step.action, SqlStatementKind::Truncate { .. }) {
+                truncates.push(step);
+                continue;
+            }
+            // Tables that reference each other can only be truncated together.
+            if !truncates.is_empty() {
+                pending.push(statement::truncate(&truncates));
+                truncates.clear();
+            }
+            if step.action == SqlStatementKind::Insert && step.table.allows_bulk_load {
+                self.run(&mut pending).await?;
+                self.copy(step).await?;
+            } else {
+                pending.extend(statement::step_statements(step).map_err(encoding_rejection)?);
+            }
+        }
+        if !truncates.is_empty() {
+            pending.push(statement::truncate(&truncates));
+        }
+        self.run(&mut pending).await
+    }
+
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
+        self.client
+            .batch_execute(sql)
+            .await
+            .map_err(transaction_error)
+    }
+
+    async fn check_constraints_immediately(&mut self) -> Result<(), SqlTransactionError> {
+        // A deferred constraint would fail only at commit, without identifying the row.
+        self.execute("SET CONSTRAINTS ALL IMMEDIATE").await
+    }
+
+    async fn commit(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        last: u64,
+        position: Option<&Position>,
+    ) -> Result<(), SqlTransactionError> {
+        let owner = (&*cx.workflow, &*cx.sink);
+        let offset_statements = &self.offset_statements;
+        offset_statements
+            .commit(&self.client, owner, batch, last, position)
+            .await
+    }
+
+    fn is_closed(&self) -> bool {
+        self.client.is_closed()
+    }
+
+    async fn close(self) {
+        let Self {
+            client, mut driver, ..
+        } = self;
+        drop(client);
+        if timeout(CLOSE_TIMEOUT, driver.join_next()).await.is_err() {
+            tracing::debug!("the connection to PostgreSQL did not close in time; aborting it");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Maps column types to and from PostgreSQL.
+
+use hermod_sdk::{Column, ColumnKind, ConnectorError};
+use tokio_postgres::{Client, error::SqlState};
+
+use crate::error::connector_error;
+
+/// Returns the column kind for a type name and category.
+pub(crate) fn column_kind(name: &str, category: &str) -> ColumnKind {
+    match name {
+        "int2" | "int4" | "int8" => ColumnKind::Integer,
+        "numeric" => ColumnKind::Decimal,
+        "float4" | "float8" => ColumnKind::Float,
+        "bool" => ColumnKind::Boolean,
+        "bytea" => ColumnKind::Bytes,
+        "date" => ColumnKind::Date,
+        "time" => ColumnKind::Time,
+        "timetz" => ColumnKind::TimeOffset,
+        "timestamp" => ColumnKind::DateTime,
+        "timestamptz" => ColumnKind::Instant,
+        "interval" => ColumnKind::Interval,
+        "json" | "jsonb" => ColumnKind::Json,
+        "uuid" => ColumnKind::Uuid,
+        // String and enum types.
+        _ if matches!(category, "S" | "E") => ColumnKind::Text,
+        _ => ColumnKind::Other,
+    }
+}
+
+/// Returns the target type for a source column: the same type, if this server has it.
+pub(crate) async fn target_type(
+    client: &Client,
+    column: &Column,
+) -> Result<String, ConnectorError> {
+    if matches!(column.kind, ColumnKind::Text | ColumnKind::Other)
+        && let Some(existing) = matching_native_type(client, column).await?
+    {
+        return Ok(existing);
+    }
+    let list = if column.list { "[]" } else { "" };
+    Ok(format!("{}{list}", generic_type(column)))
+}
+
+/// Generic string types, which map to plain text regardless of the source database.
+const GENERIC_TEXT_TYPES: [&str; 6] = [
+    "char",
+    "varchar",
+    "text",
+    "tinytext",
+    "mediumtext",
+    "longtext",
+];
+
+async fn matching_native_type(
+    client: &Client,
+    column: &Column,
+) -> Result<Option<String>, ConnectorError> {
+    let native = &*column.native;
+    let base_name = native.split(['(', '[', ' ']).next().unwrap_or_default();
+    if GENERIC_TEXT_TYPES.contains(&base_name) || !super::super::options::is_type_name(native) {
+        return Ok(None);
+    }
+    let query =
+        "SELECT to_regtype($1) IS NOT NULL AND to_regtype($1)::oid <> 'pg_catalog.bit'::regtype";
+    let exists = match client.query_one(query, &[&native]).await {
+        Ok(row) => row.try_get(0).map_err(connector_error)?,
+        // A type name that the server cannot parse raises an error, but only means that the type is
+        // unknown.
+        Err(error) if error.code().is_some_and(is_invalid_type_name) => false,
+        Err(error) => return Err(connector_error(error)),
+    };
+    Ok(exists.then(|| native.to_owned()))
+}
+
+/// Returns whether a SQLSTATE is in the class for unsupported features, data exceptions, or syntax
+/// and name errors.
+///
+/// Source: PostgreSQL manual, appendix A.
+fn is_invalid_type_name(state: &SqlState) -> bool {
+    ["0A", "22", "42"]
+        .iter()
+        .any(|class| state.code().starts_with(class))
+}
+
+fn generic_type(column: &Column) -> String {
+    let sized = |name: &str| match column.size {
+        Some(size @ 0..=5) => format!("{name}({size})"),
+        _ => name.to_owned(),
+    };
+    match column.kind {
+        ColumnKind::Boolean => "boolean".to_owned(),
+        ColumnKind::Integer | ColumnKind::Unsigned => {
+            let sign = u32::from(column.kind == ColumnKind::Unsigned);
+            match column.size.unwrap_or(64 - sign) + sign {
+                0..=16 => "smallint",
+                17..=32 => "integer",
+                33..=64 => "bigint",
+                _ => "numeric(20,0)",
+            }
+            .to_owned()
+        }
+        ColumnKind::Decimal => match (column.size, column.scale) {
+            (Some(size @ 1..=1000), Some(scale @ 0..)) if scale <= size as i32 => {
+                format!("numeric({size},{scale})")
+            }
+            _ => "numeric".to_owned(),
+        },
+        ColumnKind::Float if column.size.is_some_and(|size| size <= 32) => "real".to_owned(),
+        ColumnKind::Float => "double precision".to_owned(),
+        ColumnKind::Bytes => "bytea".to_owned(),
+        ColumnKind::Date => "date".to_owned(),
+        ColumnKind::Time => sized("time"),
+        ColumnKind::TimeOffset => sized("time") + " with time zone",
+        ColumnKind::DateTime => sized("timestamp"),
+        ColumnKind::Instant => sized("timestamp") + " with time zone",
+        ColumnKind::Interval => "interval".to_owned(),
+        ColumnKind::Json if column.native == "json" => "json".to_owned(),
+        ColumnKind::Json => "jsonb".to_owned(),
+        ColumnKind::Uuid => "uuid".to_owned(),
+        ColumnKind::Text => match column.size {
+            Some(size @ 1..=10_485_760) => format!("varchar({size})"),
+            _ => "text".to_owned(),
+        },
+        _ => "text".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn maps_columns_to_sufficiently_wide_types() {
+        let column = |kind, size, scale| {
+            let mut column = Column::new("c", kind);
+            (column.size, column.scale) = (size, scale);
+            generic_type(&column)
+        };
+        for (kind, size, scale, expected) in [
+            (ColumnKind::Integer, Some(16), None, "smallint"),
+            (ColumnKind::Integer, None, None, "bigint"),
+            (ColumnKind::Unsigned, Some(8), None, "smallint"),
+            (ColumnKind::Unsigned, Some(32), None, "bigint"),
+            (ColumnKind::Unsigned, Some(64), None, "numeric(20,0)"),
+            (ColumnKind::Decimal, Some(12), Some(2), "numeric(12,2)"),
+            (ColumnKind::Decimal, Some(3), Some(-2), "numeric"),
+            (
+                ColumnKind::Instant,
+                Some(3),
+                None,
+                "timestamp(3) with time zone",
+            ),
+            (
+                ColumnKind::Instant,
+                Some(6),
+                None,
+                "timestamp with time zone",
+            ),
+            (ColumnKind::Text, Some(50), None, "varchar(50)"),
+            (ColumnKind::Other, Some(50), None, "text"),
+        ] {
+            assert_eq!(column(kind, size, scale), expected, "{kind:?}");
+        }
+    }
+}

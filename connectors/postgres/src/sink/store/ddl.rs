@@ -1,0 +1,61 @@
+//! Creates and alters tables, and diagnoses missing privileges.
+
+use hermod_connectors_sql::name::SqlTableName;
+use hermod_sdk::ConnectorError;
+use tokio_postgres::{Client, Error, error::SqlState};
+
+use crate::{error::connector_error, sink::target::CREATION_LOCK};
+
+/// Runs DDL under an advisory lock, because two sessions that create the same table concurrently
+/// would both fail.
+pub(crate) async fn run_ddl(
+    client: &Client,
+    table: &SqlTableName,
+    statements: &[String],
+    is_yugabyte: bool,
+) -> Result<(), ConnectorError> {
+    let statements_sql = statements.join("; ");
+    let sql = if is_yugabyte {
+        statements_sql.clone()
+    } else {
+        format!("BEGIN; SELECT pg_advisory_xact_lock({CREATION_LOCK}); {statements_sql}; COMMIT")
+    };
+    let Err(error) = client.batch_execute(&sql).await else {
+        return Ok(());
+    };
+    let Some(code) = error.code().cloned() else {
+        return Err(connector_error(error));
+    };
+    client
+        .batch_execute("ROLLBACK")
+        .await
+        .map_err(connector_error)?;
+    let error = connector_error(error);
+    let message = format!("cannot create or alter the table `{table}`: {error}");
+    let error = ConnectorError::new(error.kind(), message);
+    if code != SqlState::INSUFFICIENT_PRIVILEGE {
+        return Err(error);
+    }
+    let grant = missing_grant(client, table)
+        .await
+        .map_err(connector_error)?;
+    // Only the owner may alter an existing table.
+    Err(error
+        .with_mend(grant.unwrap_or_else(|| format!("run as the table's owner: {statements_sql}"))))
+}
+
+/// Returns the GRANT that allows the user to create a table, or `None` if it is already allowed.
+async fn missing_grant(client: &Client, table: &SqlTableName) -> Result<Option<String>, Error> {
+    let query = "SELECT quote_ident(s.name), quote_ident(current_user), quote_ident(current_database()), \
+                 has_schema_privilege(to_regnamespace(quote_ident(s.name))::oid, 'CREATE') \
+                 FROM (SELECT COALESCE($1, current_schema(), 'public')::text AS name) s";
+    let row = client.query_one(query, &[&table.schema]).await?;
+    let (schema, user, database): (String, String, String) =
+        (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
+    Ok(match row.try_get(3)? {
+        Some(true) => None,
+        Some(false) => Some(format!("GRANT USAGE, CREATE ON SCHEMA {schema} TO {user}")),
+        // The schema does not exist yet.
+        None => Some(format!("GRANT CREATE ON DATABASE {database} TO {user}")),
+    })
+}

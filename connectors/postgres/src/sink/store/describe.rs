@@ -1,0 +1,137 @@
+//! Reads table definitions from the catalog.
+
+use hermod_connectors_sql::{
+    name::SqlTableName,
+    sink::{
+        self,
+        table::{ColumnWritability, SqlTargetTable},
+    },
+};
+use hermod_sdk::{Column, ConnectorError, ErrorKind};
+use tokio_postgres::{Client, Row};
+
+use super::column_type;
+use crate::{error::connector_error, name::quoted};
+
+/// Queries a table's columns in order. Domains resolve to their base type. Catalog columns that
+/// older servers lack are read through JSON.
+const COLUMNS: &str = "\
+    SELECT a.attname::text AS name, format_type(base.oid, base.modifier) AS native, \
+    quote_ident(n.nspname) || '.' || quote_ident(t.typname) AS type_name, \
+    COALESCE(e.typname, t.typname)::text AS kind, COALESCE(e.typcategory, t.typcategory)::text AS category, \
+    t.typcategory = 'A' AS is_list, t.typtype = 'c' AS is_composite, a.attnotnull AS is_required, \
+    information_schema._pg_char_max_length(base.oid, base.modifier) AS length, \
+    information_schema._pg_numeric_precision(base.oid, base.modifier) AS digits, \
+    information_schema._pg_numeric_scale(base.oid, base.modifier) AS places, \
+    COALESCE(to_jsonb(a)->>'attidentity', '') AS identity, \
+    COALESCE(to_jsonb(a)->>'attgenerated', '') <> '' AS is_generated, \
+    a.atthasdef OR COALESCE(to_jsonb(a)->>'attidentity', '') <> '' OR d.typdefault IS NOT NULL AS has_default \
+    FROM pg_attribute a JOIN pg_type d ON d.oid = a.atttypid \
+    CROSS JOIN LATERAL ( \
+        WITH RECURSIVE below (depth, oid, modifier) AS ( \
+            SELECT 0, a.atttypid, a.atttypmod \
+            UNION ALL SELECT b.depth + 1, u.typbasetype, u.typtypmod \
+            FROM below b JOIN pg_type u ON u.oid = b.oid WHERE u.typtype = 'd' \
+        ) SELECT oid, modifier FROM below ORDER BY depth DESC LIMIT 1 \
+    ) base \
+    JOIN pg_type t ON t.oid = base.oid JOIN pg_namespace n ON n.oid = t.typnamespace \
+    LEFT JOIN pg_type e ON e.oid = t.typelem AND t.typcategory = 'A' \
+    WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
+
+/// Queries the unique indexes, primary key first. A deferrable index cannot serve as the key.
+const KEYS: &str = "\
+    SELECT c.relname::text AS name, bool_and(a.attnotnull) AND i.indimmediate AS is_key, \
+    array_agg(a.attname::text ORDER BY k.at) AS columns \
+    FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid \
+    CROSS JOIN LATERAL unnest(i.indkey::int2[]) WITH ORDINALITY AS k (number, at) \
+    JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = k.number \
+    WHERE i.indrelid = $1::oid AND i.indisunique AND i.indisvalid AND i.indpred IS NULL AND i.indexprs IS NULL \
+    AND k.at <= COALESCE((to_jsonb(i)->>'indnkeyatts')::int, i.indnatts) \
+    GROUP BY i.indexrelid, c.relname, i.indisprimary, i.indimmediate ORDER BY i.indisprimary DESC, i.indexrelid";
+
+const PARENTS: &str = "\
+    SELECT n.nspname::text, c.relname::text FROM pg_constraint f JOIN pg_class c ON c.oid = f.confrelid \
+    JOIN pg_namespace n ON n.oid = c.relnamespace WHERE f.contype = 'f' AND f.conrelid = $1::oid";
+
+/// Describes a table. Returns `None` if it does not exist.
+pub(crate) async fn describe(
+    client: &Client,
+    name: &SqlTableName,
+) -> Result<Option<SqlTargetTable>, ConnectorError> {
+    let query = "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, row_security_active(c.oid) \
+                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)";
+    let found = client.query_opt(query, &[&name.quoted(quoted)]).await;
+    let Some(found) = found.map_err(connector_error)? else {
+        return Ok(None);
+    };
+    let schema: String = found.try_get(1).map_err(connector_error)?;
+    let relation: &str = found.try_get(2).map_err(connector_error)?;
+    let persistence: &str = found.try_get(3).map_err(connector_error)?;
+    let config_error = |message, remedy| {
+        let error = ConnectorError::new(ErrorKind::Auth, message);
+        Err(ConnectorError::with_mend(error, remedy))
+    };
+    if !matches!(relation, "r" | "p") {
+        let message = format!("`{name}` is not a table");
+        return config_error(message, "set `table` to the name of a table".to_owned());
+    }
+    let sql = format!("{}.{}", quoted(&schema), quoted(&name.table));
+    // I3: a confirmed row must survive a crash of the server.
+    if persistence == "u" {
+        let message = format!("the table `{name}` is UNLOGGED, so a server crash would empty it");
+        return config_error(message, format!("ALTER TABLE {sql} SET LOGGED"));
+    }
+    let id: u32 = found.try_get(0).map_err(connector_error)?;
+    let columns = client.query(COLUMNS, &[&id]).await;
+    let columns: Result<Vec<_>, _> = columns
+        .map_err(connector_error)?
+        .iter()
+        .map(parse_column)
+        .collect();
+    let name = SqlTableName {
+        schema: Some(schema),
+        table: name.table.clone(),
+    };
+    let mut table = SqlTargetTable::new(name, sql, columns.map_err(connector_error)?);
+    table.allows_bulk_load = !found.try_get::<_, bool>(4).map_err(connector_error)?;
+    let mut has_key = false;
+    for row in client.query(KEYS, &[&id]).await.map_err(connector_error)? {
+        if row.get("is_key") && !has_key {
+            has_key = true;
+            table = table.with_key(&row.get::<_, Vec<String>>("columns"));
+        } else {
+            table.unique_indexes.push(row.get("name"));
+        }
+    }
+    let parents = client.query(PARENTS, &[&id]).await;
+    for row in parents.map_err(connector_error)? {
+        let (schema, name): (String, String) = (row.get(0), row.get(1));
+        table
+            .parents
+            .push(format!("{}.{}", quoted(&schema), quoted(&name)));
+    }
+    Ok(Some(table))
+}
+
+fn parse_column(row: &Row) -> Result<sink::table::SqlTableColumn, tokio_postgres::Error> {
+    let kind = column_type::column_kind(row.try_get("kind")?, row.try_get("category")?);
+    let mut definition = Column::new(row.try_get::<_, String>("name")?, kind);
+    definition.list = row.try_get("is_list")?;
+    definition.nullable = !row.try_get::<_, bool>("is_required")?;
+    let length: Option<i32> = row.try_get("length")?;
+    let digits: Option<i32> = row.try_get("digits")?;
+    definition.size = length.or(digits).and_then(|size| u32::try_from(size).ok());
+    if kind == hermod_sdk::ColumnKind::Decimal {
+        definition.scale = row.try_get("places")?;
+    }
+    definition.native = row.try_get::<_, String>("native")?.into();
+    let mut column = sink::table::SqlTableColumn::new(definition, row.try_get("type_name")?);
+    column.is_nested = column.spec.list || row.try_get("is_composite")?;
+    column.has_default = row.try_get("has_default")?;
+    if row.try_get("is_generated")? {
+        column.writability = ColumnWritability::Never;
+    } else if row.try_get::<_, &str>("identity")? == "a" {
+        column.writability = ColumnWritability::Once;
+    }
+    Ok(column)
+}

@@ -1,0 +1,250 @@
+//! Set-based statements that apply a whole write step, with one array parameter per column.
+
+use std::error::Error;
+
+use bytes::BytesMut;
+use hermod_connectors_sql::sink::{
+    coalesce::{SqlStatementKind, SqlWriteStep},
+    history::{self, HistorySqlDialect},
+    table::{ColumnWritability, SqlTableColumn},
+};
+use hermod_sdk::ColumnKind;
+use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
+
+use super::encoding::column_array;
+use crate::name::quoted;
+
+/// A statement with its parameters.
+pub(crate) struct PgBoundStatement {
+    pub(crate) sql: String,
+    pub(crate) values: Vec<PgTextParam>,
+}
+
+/// A parameter in text format.
+#[derive(Debug)]
+pub(crate) struct PgTextParam(String);
+
+impl ToSql for PgTextParam {
+    fn to_sql(
+        &self,
+        _type: &Type,
+        out: &mut BytesMut,
+    ) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
+        out.extend_from_slice(self.0.as_bytes());
+        Ok(IsNull::No)
+    }
+
+    fn accepts(_type: &Type) -> bool {
+        true
+    }
+
+    fn encode_format(&self, _type: &Type) -> Format {
+        Format::Text
+    }
+
+    to_sql_checked!();
+}
+
+/// Returns the COPY directly into the target table.
+pub(crate) fn copy_sql(step: &SqlWriteStep<'_>) -> String {
+    let names = names(step, |_| true);
+    format!("COPY {} ({names}) FROM STDIN", step.table.sql)
+}
+
+/// Returns one TRUNCATE for several tables.
+pub(crate) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement {
+    let tables: Vec<_> = steps.iter().map(|step| &*step.table.sql).collect();
+    let restarts = steps
+        .iter()
+        .any(|step| step.action == SqlStatementKind::Truncate { restart: true });
+    let end = if restarts { " RESTART IDENTITY" } else { "" };
+    PgBoundStatement {
+        sql: format!("TRUNCATE {}{end}", tables.join(", ")),
+        values: Vec::new(),
+    }
+}
+
+/// Returns the statements for a step that has rows.
+pub(crate) fn step_statements(step: &SqlWriteStep<'_>) -> Result<Vec<PgBoundStatement>, String> {
+    let table = &step.table.sql;
+    let from = unnest_sql(step);
+    let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
+        format!("t.{name} = {}", value(step, index))
+    });
+    let set = join_columns(step, ", ", is_updatable, |index, name, _| {
+        format!("{name} = {}", value(step, index))
+    });
+    let update = format!("UPDATE {table} t SET {set} FROM {from} WHERE {join_condition}");
+    let insert = insert(step, &from);
+    let sql = match step.action {
+        SqlStatementKind::Truncate { .. } => Vec::new(),
+        SqlStatementKind::Delete => vec![format!(
+            "DELETE FROM {table} t USING {from} WHERE {join_condition}"
+        )],
+        SqlStatementKind::Insert => vec![insert],
+        SqlStatementKind::Upsert => {
+            let set = join_columns(step, ", ", is_updatable, |_, name, _| {
+                format!("{name} = EXCLUDED.{name}")
+            });
+            let action = match &*set {
+                "" => "DO NOTHING".to_owned(),
+                set => format!("DO UPDATE SET {set}"),
+            };
+            // Only the configured key is a conflict target. A row that violates another unique
+            // constraint is rejected.
+            let keys = names(step, is_key);
+            vec![format!("{insert} ON CONFLICT ({keys}) {action}")]
+        }
+        // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
+        SqlStatementKind::Patch => {
+            let insert =
+                format!("{insert} WHERE NOT EXISTS (SELECT FROM {table} t WHERE {join_condition})");
+            let update = Some(update).filter(|_| !set.is_empty());
+            update.into_iter().chain([insert]).collect()
+        }
+        SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
+            history::statements(step, &PgHistoryDialect { step, rows: from }).unwrap_or_default()
+        }
+        SqlStatementKind::Update if set.is_empty() => Vec::new(),
+        SqlStatementKind::Update => vec![update],
+    };
+    sql.into_iter()
+        .map(|sql| {
+            let values = step
+                .columns
+                .iter()
+                .map(|index| column_array(step, *index).map(PgTextParam));
+            let values = values.collect::<Result<_, String>>()?;
+            Ok(PgBoundStatement { sql, values })
+        })
+        .collect()
+}
+
+/// Builds history statements over rows that are passed as a derived table.
+struct PgHistoryDialect<'s, 'a> {
+    step: &'s SqlWriteStep<'a>,
+    rows: String,
+}
+
+impl HistorySqlDialect for PgHistoryDialect<'_, '_> {
+    fn name(&self, name: &str) -> String {
+        quoted(name)
+    }
+
+    fn value(&self, index: usize) -> String {
+        value(self.step, index)
+    }
+
+    fn rows(&self) -> &str {
+        &self.rows
+    }
+
+    fn update(&self, table: &str, set: &[(String, String)], condition: &str) -> String {
+        let set = set.iter().map(|(name, value)| format!("{name} = {value}"));
+        let set = set.collect::<Vec<_>>().join(", ");
+        format!(
+            "UPDATE {table} t SET {set} FROM {} WHERE {condition}",
+            self.rows
+        )
+    }
+
+    fn delete(&self, table: &str, condition: &str) -> String {
+        format!(
+            "DELETE FROM {table} t USING {} WHERE {condition}",
+            self.rows
+        )
+    }
+
+    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String {
+        // Some types have no equality operator.
+        let lacks_equality =
+            column.is_nested || matches!(column.spec.kind, ColumnKind::Json | ColumnKind::Other);
+        let text = if lacks_equality { "::text" } else { "" };
+        format!("{one}{text} IS DISTINCT FROM {other}{text}")
+    }
+
+    fn before_values(&self) -> &'static str {
+        overriding(self.step)
+    }
+}
+
+fn overriding(step: &SqlWriteStep<'_>) -> &'static str {
+    // Values for identity columns override the generated ones.
+    let mut columns = step.columns.iter();
+    if columns.any(|index| step.table.columns[*index].writability == ColumnWritability::Once) {
+        " OVERRIDING SYSTEM VALUE"
+    } else {
+        ""
+    }
+}
+
+fn insert(step: &SqlWriteStep<'_>, from: &str) -> String {
+    let overriding = overriding(step);
+    let values = join_columns(step, ", ", |_| true, |index, _, _| value(step, index));
+    format!(
+        "INSERT INTO {} ({}){overriding} SELECT {values} FROM {from}",
+        step.table.sql,
+        names(step, |_| true)
+    )
+}
+
+/// Returns the `unnest` expression that exposes the parameters as a table.
+fn unnest_sql(step: &SqlWriteStep<'_>) -> String {
+    let parameter = |(position, index): (usize, &usize)| {
+        let column = &step.table.columns[*index];
+        let type_name = if column.is_nested {
+            "pg_catalog.text"
+        } else {
+            &column.type_name
+        };
+        format!("${}::{type_name}[]", position + 1)
+    };
+    let parameters: Vec<_> = step.columns.iter().enumerate().map(parameter).collect();
+    let names: Vec<_> = step
+        .columns
+        .iter()
+        .map(|index| format!("c{index}"))
+        .collect();
+    format!(
+        "unnest({}) AS s ({})",
+        parameters.join(", "),
+        names.join(", ")
+    )
+}
+
+fn value(step: &SqlWriteStep<'_>, index: usize) -> String {
+    let column = &step.table.columns[index];
+    if column.is_nested {
+        return format!("s.c{index}::{}", column.type_name);
+    }
+    format!("s.c{index}")
+}
+
+fn is_key(column: &SqlTableColumn) -> bool {
+    column.spec.key
+}
+
+fn is_updatable(column: &SqlTableColumn) -> bool {
+    !column.spec.key && column.writability == ColumnWritability::Always
+}
+
+fn names(step: &SqlWriteStep<'_>, include: impl Fn(&SqlTableColumn) -> bool) -> String {
+    join_columns(step, ", ", include, |_, name, _| name.to_owned())
+}
+
+/// Joins one SQL fragment per selected column.
+fn join_columns(
+    step: &SqlWriteStep<'_>,
+    separator: &str,
+    include: impl Fn(&SqlTableColumn) -> bool,
+    render: impl Fn(usize, &str, &SqlTableColumn) -> String,
+) -> String {
+    let columns = step
+        .columns
+        .iter()
+        .map(|index| (*index, &step.table.columns[*index]));
+    let columns = columns.filter(|(_, column)| include(column));
+    let fragments =
+        columns.map(|(index, column)| render(index, &quoted(&column.spec.name), column));
+    fragments.collect::<Vec<_>>().join(separator)
+}

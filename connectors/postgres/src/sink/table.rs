@@ -1,0 +1,147 @@
+//! The `Sink` implementation of `postgres`.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use hermod_connectors_sql::sink::{
+    SqlMapping, read_back::DocumentTableReader, table_sink::SqlTableSink,
+};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult,
+};
+
+use super::{
+    PostgresOptions, check, session::PgSinkSession, single_table::PgSingleTableSink,
+    store::PgSinkBackend,
+};
+use crate::config::address::PgConnectSettings;
+
+/// Writes messages to PostgreSQL tables.
+///
+/// # Durability
+/// It confirms at the `durable` level: the server has acknowledged the commit that contains the
+/// message, with `synchronous_commit` set to at least `on`. A server that runs with `fsync = off`
+/// breaks this guarantee.
+///
+/// # Cancel safety
+/// Dropping a `write` future closes its connection. The next write uses the committed offset to
+/// determine whether the transaction committed.
+pub struct PostgresTable(PgSinkMode);
+
+enum PgSinkMode {
+    /// A single table with fixed columns.
+    SingleTable(Box<PgSingleTableSink>),
+    /// Tables that are selected by messages, or whose columns are filled by name.
+    Routed(Box<SqlTableSink<PgSinkBackend>>),
+}
+
+#[async_trait]
+impl Sink for PostgresTable {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        match &mut self.0 {
+            PgSinkMode::SingleTable(table) => table.write(batch).await,
+            PgSinkMode::Routed(tables) => tables.write(batch).await,
+        }
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        // Nothing is buffered: `write` returns only after the commit.
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        match &mut self.0 {
+            PgSinkMode::SingleTable(table) => table.close().await,
+            PgSinkMode::Routed(tables) => tables.close().await,
+        }
+        Ok(())
+    }
+
+    fn committed(&self) -> &[CommittedOffset] {
+        match &self.0 {
+            PgSinkMode::SingleTable(table) => table.committed(),
+            PgSinkMode::Routed(tables) => tables.committed(),
+        }
+    }
+
+    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        match &mut self.0 {
+            PgSinkMode::SingleTable(table) => table.rewind(last).await,
+            PgSinkMode::Routed(tables) => tables.rewind(last).await,
+        }
+    }
+}
+
+#[async_trait]
+impl SinkConnector for PostgresTable {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "postgres",
+        title: "PostgreSQL",
+        summary: "Writes messages to PostgreSQL tables, committing each batch and its offset in one transaction.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
+        rereadable: false,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("PostgreSQL 15");
+    type Config = PostgresOptions;
+
+    async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        let Some(rules) = options.rules() else {
+            let table = PgSingleTableSink::open(options, cx).await?;
+            return Ok(Self(PgSinkMode::SingleTable(Box::new(table))));
+        };
+        let limit = Duration::from_millis(options.timeout_ms);
+        let server = PgSinkBackend::from_options(&options, &rules)?;
+        let tables = SqlTableSink::open(server, rules, cx, limit).await?;
+        Ok(Self(PgSinkMode::Routed(Box::new(tables))))
+    }
+
+    async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
+        let address = PgConnectSettings::resolve(&options.connection_fields())?;
+        match options.rules() {
+            None => PgSinkSession::probe(&address, options).await,
+            Some(rules) => check::probe(&address, options, &rules).await,
+        }
+    }
+
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let rules = options.rules();
+        rules.map_or_else(SinkCapabilities::new, |rules| rules.terms())
+    }
+
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::check(
+            &PgConnectSettings::resolve(&options.connection_fields())?,
+            options,
+        )
+        .await
+    }
+
+    async fn read_back(
+        options: &Self::Config,
+    ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
+        let (mut rules, limit) = (
+            options.table_rules()?,
+            Duration::from_millis(options.timeout_ms),
+        );
+        if options.mapping.is_none() && options.columns.is_empty() {
+            rules.mapping = SqlMapping::default_for(&rules.route);
+        }
+        let documents =
+            DocumentTableReader::new(PgSinkBackend::from_options(options, &rules)?, &rules, limit)?;
+        Ok(Some(Box::new(documents)))
+    }
+
+    async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        check::discover(
+            &PgConnectSettings::resolve(&options.connection_fields())?,
+            options,
+        )
+        .await
+    }
+}

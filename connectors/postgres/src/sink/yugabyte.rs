@@ -1,0 +1,261 @@
+//! The `yugabyte` sink: the shared SQL sink on the PostgreSQL backend, minus the features that
+//! YugabyteDB lacks.
+//!
+//! COPY never replaces an upsert, no advisory locks are taken, and a former owner's session is not
+//! terminated; its transaction ends with the session timeout. The sink has not been verified
+//! against a real YugabyteDB.
+
+use std::{path::PathBuf, time::Duration};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_sql::{
+    name::TableNameTemplate,
+    sink::{
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, config::SqlWriteSettings,
+        table_sink::SqlTableSink,
+    },
+    tls_mode::PostgresTlsMode,
+};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
+    ConnectorSpec, ConnectorStability, DeliveryGuarantee, OutputFormat, Secret, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::{
+    PostgresDataType, PostgresOptions, check, options::default_create_table, store::PgSinkBackend,
+};
+use crate::config::{address::PgConnectSettings, default_connect_timeout_ms, default_timeout_ms};
+
+/// Configuration of the `yugabyte` sink.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct YugabyteOptions {
+    /// Connection string, as a URL (`postgres://user:password@host:5433/db`) or as libpq
+    /// keyword/value pairs (`host=… user=…`). Use either this or `host` and its related fields.
+    #[serde(default)]
+    pub connection_string: Option<Secret>,
+    /// Comma-separated host names or IP addresses of the cluster's nodes. The first reachable one
+    /// is used.
+    #[serde(default)]
+    pub host: Option<String>,
+    /// YSQL port of the nodes.
+    #[serde(default = "default_port")]
+    #[schemars(range(min = 1))]
+    pub port: u16,
+    /// User to connect as. Defaults to the operating system user that runs Hermod.
+    #[serde(default)]
+    pub user: Option<String>,
+    /// The user's password.
+    #[serde(default)]
+    pub password: Option<Secret>,
+    /// Database name. Defaults to the user name.
+    #[serde(default)]
+    pub dbname: Option<String>,
+    /// TLS mode. Defaults to `prefer` unless the connection string sets it. Only `verify-full`
+    /// protects against server impersonation.
+    #[serde(default)]
+    pub sslmode: Option<PostgresTlsMode>,
+    /// PEM file with the CA certificates used to verify the nodes, instead of the system trust
+    /// store.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub sslrootcert: Option<PathBuf>,
+    /// TLS settings: the client certificate, for certificate authentication, and the CA file, which
+    /// can also be set with `sslrootcert`.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub tls: Option<TlsSettings>,
+    /// Proxy to connect through. If unset, Hermod connects directly and ignores proxy environment
+    /// variables.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub proxy: Option<ProxySettings>,
+    /// Target table, as `table` or `schema.table`. The placeholders `{schema}` and `{table}` expand
+    /// to a message's source schema and table, so that each source table gets its own target table.
+    #[serde(default = "default_table")]
+    #[schemars(example = "public.orders")]
+    pub table: String,
+    /// How messages map to columns: `auto` writes each payload field to the column of the same
+    /// name, and `document` writes the message ID to `id` and the payload to `data`. Defaults to
+    /// `auto` if `table` contains a placeholder, and to `document` otherwise.
+    #[serde(default)]
+    pub mapping: Option<SqlMapping>,
+    /// Content of a document's `data` column: `payload` writes the payload unchanged, and `json`
+    /// writes the whole message as a JSON object.
+    #[serde(default)]
+    pub format: OutputFormat,
+    /// Type of the `data` column when the table is created.
+    #[serde(default)]
+    pub data_type: PostgresDataType,
+    /// Whether to create missing tables from the messages' row schemas, as well as the offset table
+    /// `hermod_tokens`.
+    #[serde(default = "default_create_table")]
+    pub create_table: bool,
+    /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its
+    /// values, and `refuse` pauses the sink until a user adds it.
+    #[serde(default)]
+    pub on_new_column: SqlNewColumn,
+    /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
+    /// `_deleted` column to true.
+    #[serde(default)]
+    pub on_delete: SqlDelete,
+    /// Keeps the history of each row (slowly changing dimension, type 2). A change closes the row's
+    /// current version and adds a new one; a delete only closes it. Set to `{}` to use the default
+    /// columns `valid_from` and `valid_to`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<SqlHistory>,
+    /// Timeout for writing one batch, in milliseconds.
+    #[serde(default = "default_timeout_ms")]
+    #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub timeout_ms: u64,
+    /// Timeout for connecting to one node, in milliseconds.
+    #[serde(default = "default_connect_timeout_ms")]
+    #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub connect_timeout_ms: u64,
+}
+
+fn default_port() -> u16 {
+    5433
+}
+
+fn default_table() -> String {
+    "{schema}.{table}".to_owned()
+}
+
+impl YugabyteOptions {
+    /// Returns the equivalent PostgreSQL options.
+    fn to_postgres(&self) -> PostgresOptions {
+        let route = TableNameTemplate::parse(&self.table);
+        let default_mapping =
+            route.map_or(SqlMapping::Auto, |route| SqlMapping::default_for(&route));
+        PostgresOptions {
+            connection_string: self.connection_string.clone(),
+            host: self.host.clone(),
+            port: self.port,
+            user: self.user.clone(),
+            password: self.password.clone(),
+            dbname: self.dbname.clone(),
+            sslmode: self.sslmode,
+            sslrootcert: self.sslrootcert.clone(),
+            tls: self.tls.clone(),
+            proxy: self.proxy.clone(),
+            mapping: Some(self.mapping.unwrap_or(default_mapping)),
+            format: self.format,
+            data_type: self.data_type,
+            create_table: self.create_table,
+            on_new_column: self.on_new_column,
+            on_delete: self.on_delete,
+            history: self.history.clone(),
+            timeout_ms: self.timeout_ms,
+            connect_timeout_ms: self.connect_timeout_ms,
+            ..PostgresOptions::new(self.table.clone())
+        }
+    }
+}
+
+impl ConnectorConfig for YugabyteOptions {
+    fn check(&self, problems: &mut ConfigProblems) {
+        // Skip the `on_delete` check: unlike the `postgres` sink, this one also applies it to
+        // documents.
+        let on_delete = SqlDelete::default();
+        let options = PostgresOptions {
+            on_delete,
+            ..self.to_postgres()
+        };
+        options.check(problems);
+    }
+
+    fn example() -> Value {
+        json!({
+            "host": "yb1.example.com,yb2.example.com",
+            "user": "hermod",
+            "password": "${env:DB_PASSWORD}",
+            "dbname": "shop",
+            "sslmode": "verify-full",
+        })
+    }
+}
+
+/// Writes messages to YugabyteDB tables.
+///
+/// # Durability
+/// It confirms at the `durable` level: the server has acknowledged the commit that contains the
+/// message.
+pub struct YugabyteTables(SqlTableSink<PgSinkBackend>);
+
+#[async_trait]
+impl Sink for YugabyteTables {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        self.0.write(batch).await
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        // Nothing is buffered: `write` returns only after the commit.
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.0.close().await;
+        Ok(())
+    }
+
+    fn committed(&self) -> &[CommittedOffset] {
+        self.0.committed()
+    }
+
+    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        self.0.rewind(last).await
+    }
+}
+
+#[async_trait]
+impl SinkConnector for YugabyteTables {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "yugabyte",
+        title: "YugabyteDB",
+        summary: "Upserts messages into YugabyteDB tables. Not verified against a real YugabyteDB.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
+        rereadable: false,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("PostgreSQL 15, not a real YugabyteDB");
+    type Config = YugabyteOptions;
+
+    async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
+        let options = options.to_postgres();
+        let limit = Duration::from_millis(options.timeout_ms);
+        let rules = options.table_rules()?;
+        let mut server = PgSinkBackend::from_options(&options, &rules)?;
+        server.is_yugabyte = true;
+        Ok(Self(SqlTableSink::open(server, rules, cx, limit).await?))
+    }
+
+    async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
+        let options = options.to_postgres();
+        let address = PgConnectSettings::resolve(&options.connection_fields())?;
+        check::probe(&address, &options, &options.table_rules()?).await
+    }
+
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let rules = options.to_postgres().table_rules();
+        rules.map_or_else(|_| SinkCapabilities::new(), |rules| rules.terms())
+    }
+}
+
+impl PostgresOptions {
+    /// Returns the table rules, even if all messages go to a single table as documents.
+    pub(crate) fn table_rules(&self) -> Result<SqlWriteSettings, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.table)
+            .map_err(|message| ConnectorError::new(hermod_sdk::ErrorKind::Internal, message))?;
+        Ok(self.rules_for(route))
+    }
+}

@@ -1,0 +1,288 @@
+//! Catalog lookups for what the stream omits: keys, types and unchanged TOAST values. Lookups go by
+//! OID, never by name, because a name may refer to a different object by now.
+//!
+//! [`tables`] lists the tables to snapshot, and [`current_schema`] resolves their current names.
+//! [`identity`] checks replica identities, [`layout`] detects DDL that changes rows without
+//! emitting change events, and [`visibility`] tracks the transactions that a read may have missed.
+
+pub(crate) mod current_schema;
+pub(crate) mod identity;
+pub(crate) mod layout;
+pub(crate) mod tables;
+pub(crate) mod visibility;
+
+use std::{fmt::Write as _, time::Duration};
+
+use hermod_sdk::{ConnectorError, Text};
+use tokio::time::sleep;
+
+use super::{
+    client::{
+        auth::PgSessionMode,
+        connect::PgCdcEndpoint,
+        connection::{PgTextRow, PgWireConnection},
+    },
+    codec::{
+        column_type::{PgTypeInfo, PgTypeMap},
+        encoder::FetchedValues,
+        pgoutput::RelationBody,
+        relation::{
+            PgCatalogColumn, PgStreamColumn, PgTableIdent, PgTableSchema, restore_column_names,
+        },
+    },
+    error::gap,
+};
+use current_schema::CurrentTableNames;
+use visibility::InvisibleXids;
+
+/// Poll interval while a transaction is waiting for a synchronous standby.
+const VISIBILITY_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Runs catalog queries in a dedicated session.
+pub(crate) struct PgCatalog {
+    endpoint: PgCdcEndpoint,
+    connection: Option<PgWireConnection>,
+    database: Text,
+    types: PgTypeMap,
+}
+
+impl PgCatalog {
+    pub(crate) fn new(endpoint: PgCdcEndpoint, database: Text) -> Self {
+        Self {
+            endpoint,
+            connection: None,
+            database,
+            types: PgTypeMap::new(),
+        }
+    }
+
+    /// Returns a catalog for the same database with its own session.
+    pub(crate) fn with_new_session(&self) -> Self {
+        Self::new(self.endpoint.clone(), self.database.clone())
+    }
+
+    /// Runs a statement, reconnecting if the previous session was lost.
+    ///
+    /// # Cancel safety
+    /// Dropping the future discards the session.
+    pub(crate) async fn query(&mut self, sql: &str) -> Result<Vec<PgTextRow>, ConnectorError> {
+        if let Some(mut connection) = self.connection.take() {
+            match connection.query(sql).await {
+                Err(super::client::error::PgWireError::Io(_)) => {}
+                result => {
+                    self.connection = Some(connection);
+                    return Ok(result?);
+                }
+            }
+        }
+        let mut connection = self.endpoint.connect(PgSessionMode::Sql).await?;
+        let result = connection.query(sql).await;
+        self.connection = Some(connection);
+        Ok(result?)
+    }
+
+    /// Returns the server's major version, such as 15.
+    pub(crate) async fn version(&mut self) -> Result<u32, ConnectorError> {
+        if self.connection.is_none() {
+            self.connection = Some(self.endpoint.connect(PgSessionMode::Sql).await?);
+        }
+        Ok(self
+            .connection
+            .as_ref()
+            .map_or(0, PgWireConnection::version))
+    }
+
+    /// Builds a table schema from a `RelationBody` message.
+    pub(crate) async fn table(
+        &mut self,
+        relation: &RelationBody<'_>,
+    ) -> Result<PgTableSchema, ConnectorError> {
+        let attributes = relation.attributes().map_err(super::error::parse_error)?;
+        let stream_columns: Vec<PgStreamColumn> = attributes
+            .iter()
+            .map(|attribute| PgStreamColumn {
+                name: attribute.name.to_owned(),
+                type_id: attribute.type_id,
+                modifier: attribute.modifier,
+                is_identity: attribute.is_identity,
+            })
+            .collect();
+        let (schema, name) = (relation.schema.to_owned(), relation.name.to_owned());
+        self.build_table(
+            relation.id,
+            &schema,
+            &name,
+            relation.identity,
+            &stream_columns,
+        )
+        .await
+    }
+
+    /// Builds a table schema from its columns.
+    pub(crate) async fn build_table(
+        &mut self,
+        id: u32,
+        schema: &str,
+        name: &str,
+        identity: u8,
+        stream_columns: &[PgStreamColumn],
+    ) -> Result<PgTableSchema, ConnectorError> {
+        let mut catalog_columns = self.columns(id).await?;
+        restore_column_names(&mut catalog_columns, stream_columns);
+        let type_names = self.load_types(stream_columns).await?;
+        let ident = PgTableIdent {
+            id,
+            database: &self.database,
+            schema,
+            name,
+        };
+        Ok(PgTableSchema::new(
+            &ident,
+            identity,
+            stream_columns,
+            &type_names,
+            &catalog_columns,
+            &self.types,
+        ))
+    }
+
+    /// Lists all columns of a table that can appear in the stream, including dropped ones, in
+    /// attribute order.
+    async fn columns(&mut self, id: u32) -> Result<Vec<PgCatalogColumn>, ConnectorError> {
+        let has_generated = self.version().await? >= 18;
+        let rows = self
+            .query(&format!(
+                "SELECT a.attname, a.attnum, a.attnotnull, coalesce(a.attnum = ANY (i.indkey), false), \
+                 coalesce(NOT i.indimmediate, false) FROM pg_attribute a \
+                 LEFT JOIN pg_index i ON i.indrelid = a.attrelid AND i.indisprimary \
+                 WHERE a.attrelid = {id} AND a.attnum > 0 AND (a.attgenerated = '' OR {has_generated}) ORDER BY a.attnum"
+            ))
+            .await?;
+        let fact = |row: PgTextRow| {
+            let [name, number, is_required, is_key, is_deferrable] = row.try_into().ok()?;
+            Some(PgCatalogColumn {
+                name: name?,
+                number: number?.parse().ok(),
+                is_required: is_required? == "t",
+                is_key: is_key? == "t",
+                is_deferrable: is_deferrable? == "t",
+            })
+        };
+        Ok(rows.into_iter().filter_map(fact).collect())
+    }
+
+    /// Loads the columns' types, including their base and element types, and returns the SQL type
+    /// names.
+    async fn load_types(
+        &mut self,
+        stream_columns: &[PgStreamColumn],
+    ) -> Result<Vec<String>, ConnectorError> {
+        let (mut ids, mut modifiers) = (String::new(), String::new());
+        for column in stream_columns {
+            // Writing to a `String` cannot fail.
+            write!(ids, "{},", column.type_id).ok();
+            write!(modifiers, "{},", column.modifier).ok();
+        }
+        let (ids, modifiers) = (ids.trim_end_matches(','), modifiers.trim_end_matches(','));
+        let rows = self
+            .query(&format!(
+                "WITH RECURSIVE needed (id) AS (SELECT unnest('{{{ids}}}'::oid[]) UNION \
+                 SELECT below.id FROM needed JOIN pg_type t ON t.oid = needed.id, LATERAL (VALUES (t.typbasetype), \
+                 (CASE WHEN t.typoutput = 'array_out'::regproc THEN t.typelem END)) below (id) \
+                 WHERE below.id <> 0) \
+                 SELECT t.oid, t.typtype, t.typbasetype, t.typtypmod, \
+                 CASE WHEN t.typoutput = 'array_out'::regproc THEN t.typelem END, t.typdelim, \
+                 t.typname = 'citext' FROM pg_type t JOIN needed ON needed.id = t.oid"
+            ))
+            .await?;
+        self.types
+            .extend(rows.into_iter().filter_map(parse_type_info));
+        let rows = self
+            .query(&format!(
+                "SELECT format_type(id, modifier) FROM unnest('{{{ids}}}'::oid[], '{{{modifiers}}}'::int[]) \
+                 WITH ORDINALITY AS t (id, modifier, at) ORDER BY at"
+            ))
+            .await?;
+        let type_name = |mut row: PgTextRow| row.pop().flatten().unwrap_or_default();
+        Ok(rows.into_iter().map(type_name).collect())
+    }
+
+    /// Reads the given columns, by index, of the row that currently has `key`. The result is empty
+    /// if there is no such row, and dropped columns are omitted.
+    ///
+    /// First waits for the transaction that wrote the row to become visible. While it waits for a
+    /// synchronous standby, other sessions see the old version, or a different row that had the key
+    /// before.
+    pub(crate) async fn fetch_row(
+        &mut self,
+        table: &PgTableSchema,
+        key: &[(usize, String)],
+        columns: &[usize],
+        transaction: u32,
+    ) -> Result<FetchedValues, ConnectorError> {
+        while InvisibleXids::parse(self.query(visibility::QUERY).await?)
+            .is_none_or(|invisible| invisible.contains(transaction))
+        {
+            sleep(VISIBILITY_POLL_INTERVAL).await;
+        }
+        let mut last_failed = None;
+        loop {
+            let Some(current) = CurrentTableNames::load(self, table.id).await? else {
+                return Ok(FetchedValues::new());
+            };
+            let missing = columns
+                .iter()
+                .map(|index| &table.columns[*index])
+                .find(|encoding| {
+                    current.column(encoding).is_none()
+                        && current.may_be_renamed(encoding, &table.columns)
+                });
+            if let Some(encoding) = missing {
+                return Err(gap(format!(
+                    "the key of a row in {} changed, and its TOAST value `{}`, which the stream \
+                     omits, cannot be fetched because the column has been renamed; use \
+                     `REPLICA IDENTITY FULL` to include such values in the stream",
+                    current.qualified_name, encoding.name
+                )));
+            }
+            let resolve =
+                |index: &usize| Some((*index, &*current.column(&table.columns[*index])?.name));
+            let (columns, names): (Vec<_>, Vec<_>) = columns.iter().filter_map(resolve).unzip();
+            let equals = |(index, value): &(usize, String)| {
+                Some(current.column(&table.columns[*index])?.compare("=", value))
+            };
+            let condition: Option<Vec<_>> = key.iter().map(equals).collect();
+            let Some(condition) = condition.filter(|_| !columns.is_empty()) else {
+                return Ok(FetchedValues::new());
+            };
+            let (names, condition) = (names.join(", "), condition.join(" AND "));
+            let statement = format!(
+                "SELECT {names} FROM {} WHERE {condition}",
+                current.qualified_name
+            );
+            match self.query(&statement).await {
+                Ok(rows) => {
+                    let row = rows.into_iter().next().unwrap_or_default();
+                    return Ok(columns.into_iter().zip(row).collect());
+                }
+                // A table or column may have been renamed since the lookup.
+                Err(_) if last_failed.as_ref() != Some(&statement) => last_failed = Some(statement),
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}
+
+fn parse_type_info(row: PgTextRow) -> Option<(u32, PgTypeInfo)> {
+    let [id, typtype, base, modifier, element, delimiter, is_text] = row.try_into().ok()?;
+    let base = base?.parse().ok().filter(|id| *id != 0);
+    let modifier = modifier?.parse().ok()?;
+    let info = PgTypeInfo {
+        typtype: *typtype?.as_bytes().first()?,
+        base: base.map(|id| (id, modifier)),
+        element: element.and_then(|id| id.parse().ok()),
+        delimiter: *delimiter?.as_bytes().first()?,
+        is_text: is_text? == "t",
+    };
+    Some((id?.parse().ok()?, info))
+}

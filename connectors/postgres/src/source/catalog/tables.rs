@@ -1,0 +1,280 @@
+//! The tables to snapshot: the published tables and the leaf tables that hold their rows.
+
+use std::{collections::HashSet, sync::Arc};
+
+use hermod_sdk::{ConnectorError, ErrorKind, Text};
+
+use super::PgCatalog;
+use crate::{
+    quote::{literal, name, table},
+    source::{
+        client::connection::PgTextRow,
+        codec::relation::{PgStreamColumn, PgTableSchema},
+    },
+};
+
+/// A leaf table: an ordinary table, or a partition of a table that is published through its root.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PgSnapshotUnit {
+    /// OID of the leaf table.
+    pub(crate) leaf: u32,
+    /// Quoted name of the leaf table.
+    pub(crate) leaf_name: String,
+    /// Approximate number of pages.
+    pub(crate) pages: u32,
+    /// The leaf table's filenode.
+    pub(crate) filenode: u32,
+    /// The table through which it is published.
+    pub(crate) published: PublishedTable,
+}
+
+/// A published table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PublishedTable {
+    pub(crate) id: u32,
+    pub(crate) schema: String,
+    pub(crate) name: String,
+    pub(crate) identity: u8,
+}
+
+/// A published table with its column list and row filter.
+#[derive(Clone, Debug)]
+pub(crate) struct PublishedProjection {
+    pub(crate) table: Arc<PgTableSchema>,
+    /// The quoted columns, in stream order.
+    pub(crate) columns: String,
+    /// The publication's row filter.
+    pub(crate) filter: Option<String>,
+}
+
+/// Lists the leaf tables of all published tables, in OID order.
+pub(crate) async fn snapshot_units(
+    catalog: &mut PgCatalog,
+    publication: &str,
+) -> Result<Vec<PgSnapshotUnit>, ConnectorError> {
+    let publication = literal(publication);
+    // I11: `pg_partition_tree` would keep each partition locked while it waits for the next.
+    let rows = catalog
+        .query(&format!(
+            "SELECT c.oid, n.nspname, c.relname, c.relreplident, l.oid, ln.nspname, l.relname, \
+             pg_relation_size(l.oid) / current_setting('block_size')::int, pg_relation_filenode(l.oid) \
+             FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname \
+             JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename, \
+             LATERAL (WITH RECURSIVE tree (id) AS (SELECT c.oid UNION ALL SELECT h.inhrelid FROM tree \
+             JOIN pg_inherits h ON h.inhparent = tree.id WHERE c.relkind = 'p') SELECT id FROM tree) leaf \
+             JOIN pg_class l ON l.oid = leaf.id AND l.relkind <> 'p' JOIN pg_namespace ln ON ln.oid = l.relnamespace \
+             WHERE p.pubname = {publication} ORDER BY l.oid::bigint"
+        ))
+        .await?;
+    Ok(rows.into_iter().filter_map(parse_unit).collect())
+}
+
+fn parse_unit(row: PgTextRow) -> Option<PgSnapshotUnit> {
+    let [
+        id,
+        schema,
+        name,
+        identity,
+        leaf,
+        leaf_schema,
+        leaf_name,
+        pages,
+        file,
+    ] = row.try_into().ok()?;
+    Some(PgSnapshotUnit {
+        leaf: leaf?.parse().ok()?,
+        leaf_name: table(&leaf_schema?, &leaf_name?),
+        pages: pages?.parse().ok()?,
+        filenode: file?.parse().ok()?,
+        published: PublishedTable {
+            id: id?.parse().ok()?,
+            schema: schema?,
+            name: name?,
+            identity: *identity?.as_bytes().first()?,
+        },
+    })
+}
+
+/// Looks up a table by OID. Returns `None` if it does not exist.
+pub(crate) async fn find_by_oid(
+    catalog: &mut PgCatalog,
+    id: u32,
+) -> Result<Option<PublishedTable>, ConnectorError> {
+    let rows = catalog
+        .query(&format!(
+            "SELECT n.nspname, c.relname, c.relreplident FROM pg_class c \
+             JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = {id}"
+        ))
+        .await?;
+    let published = |row: PgTextRow| {
+        let [schema, name, identity] = row.try_into().ok()?;
+        Some(PublishedTable {
+            id,
+            schema: schema?,
+            name: name?,
+            identity: *identity?.as_bytes().first()?,
+        })
+    };
+    Ok(rows.into_iter().next().and_then(published))
+}
+
+/// Looks up the columns and row filter that the stream applies to a table. Without a publication,
+/// all columns are selected; for a table outside the publication, none are.
+pub(crate) async fn load_projection(
+    catalog: &mut PgCatalog,
+    published: &PublishedTable,
+    publication: Option<&str>,
+) -> Result<PublishedProjection, ConnectorError> {
+    let PublishedTable {
+        id,
+        schema,
+        name: table,
+        identity,
+    } = published;
+    let version = catalog.version().await?;
+    let (column_filter, filter) = match publication {
+        Some(publication) => publication_filters(catalog, published, publication, version).await?,
+        None => ("a.attgenerated = ''".to_owned(), None),
+    };
+    let is_identity = match identity {
+        b'f' => "true",
+        b'n' => "false",
+        b'i' => "coalesce(a.attnum = ANY (i.indkey) AND i.indisreplident, false)",
+        _ => "coalesce(a.attnum = ANY (i.indkey) AND i.indisprimary, false)",
+    };
+    let index = if *identity == b'i' {
+        "i.indisreplident"
+    } else {
+        "i.indisprimary"
+    };
+    let rows = catalog
+        .query(&format!(
+            "SELECT a.attname, a.atttypid, a.atttypmod, {is_identity} FROM pg_attribute a \
+             LEFT JOIN pg_index i ON i.indrelid = a.attrelid AND {index} \
+             WHERE a.attrelid = {id} AND a.attnum > 0 AND NOT a.attisdropped AND {column_filter} ORDER BY a.attnum"
+        ))
+        .await?;
+    let parse_column = |row: PgTextRow| {
+        let [name, type_id, modifier, is_identity] = row.try_into().ok()?;
+        Some(PgStreamColumn {
+            name: name?,
+            type_id: type_id?.parse().ok()?,
+            modifier: modifier?.parse().ok()?,
+            is_identity: is_identity? == "t",
+        })
+    };
+    let stream_columns: Vec<PgStreamColumn> = rows.into_iter().filter_map(parse_column).collect();
+    let columns: Vec<_> = stream_columns
+        .iter()
+        .map(|parse_column| name(&parse_column.name))
+        .collect();
+    let table = catalog
+        .build_table(*id, schema, table, *identity, &stream_columns)
+        .await?;
+    Ok(PublishedProjection {
+        table: Arc::new(table),
+        columns: columns.join(", "),
+        filter,
+    })
+}
+
+/// Returns the SQL conditions for a table's published columns and published rows.
+///
+/// The server enumerates all tables for each query of `pg_publication_tables`, which is slow with
+/// thousands of them, so this runs only one.
+async fn publication_filters(
+    catalog: &mut PgCatalog,
+    published: &PublishedTable,
+    publication: &str,
+    version: u32,
+) -> Result<(String, Option<String>), ConnectorError> {
+    // Column lists and row filters require version 15, generated columns version 18.
+    let select_list = match version {
+        ..15 => "NULL, NULL",
+        _ => "attnames::text, rowfilter",
+    };
+    let rows = catalog
+        .query(&format!(
+            "SELECT {select_list} FROM pg_publication_tables WHERE pubname = {} AND schemaname = {} AND tablename = {}",
+            literal(publication),
+            literal(&published.schema),
+            literal(&published.name)
+        ))
+        .await?;
+    let Some(Ok([names, filter])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
+        return Ok(("false".to_owned(), None));
+    };
+    let mut column_filter = match version {
+        ..18 => "a.attgenerated = ''",
+        _ => "true",
+    }
+    .to_owned();
+    if let Some(names) = names {
+        column_filter = format!(
+            "{column_filter} AND a.attname = ANY ({}::name[])",
+            literal(&names)
+        );
+    }
+    Ok((column_filter, filter))
+}
+
+/// Resolves the tables for an incremental snapshot: the named ones, or all if none are named. Fails
+/// if one has no key.
+pub(crate) async fn resolve_for_resnapshot(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    tables: &[Text],
+) -> Result<Vec<u32>, ConnectorError> {
+    let mut all: Vec<_> = snapshot_units(catalog, publication).await?;
+    // The partitions of a table are not necessarily adjacent.
+    all.sort_by_key(|unit| unit.published.id);
+    all.dedup_by_key(|unit| unit.published.id);
+    let mut selected: Vec<PublishedTable> = Vec::new();
+    for name in tables {
+        let found = all.iter().find(|unit| {
+            let PublishedTable {
+                schema,
+                name: table,
+                ..
+            } = &unit.published;
+            **name == format!("{schema}.{table}")
+        });
+        let Some(found) = found else {
+            let message = format!("`{name}` is not a captured table");
+            return Err(ConnectorError::new(ErrorKind::Invalid, message));
+        };
+        selected.push(found.published.clone());
+    }
+    if tables.is_empty() {
+        selected = all.into_iter().map(|unit| unit.published).collect();
+    }
+    let ids: Vec<_> = selected.iter().map(|published| published.id).collect();
+    let keyless = without_key(catalog, &ids).await?;
+    for published in &selected {
+        if keyless.contains(&published.id) {
+            let PublishedTable { schema, name, .. } = published;
+            let message =
+                format!("`{schema}.{name}` has no key, which an incremental snapshot requires");
+            let remedy = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table(schema, name));
+            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_mend(remedy));
+        }
+    }
+    Ok(ids)
+}
+
+/// Returns those of the given tables that have neither a primary key nor a replica identity index.
+pub(crate) async fn without_key(
+    catalog: &mut PgCatalog,
+    tables: &[u32],
+) -> Result<HashSet<u32>, ConnectorError> {
+    let ids: Vec<_> = tables.iter().map(u32::to_string).collect();
+    let rows = catalog
+        .query(&format!(
+            "SELECT c.oid FROM pg_class c WHERE c.oid = ANY ('{{{}}}'::oid[]) AND NOT EXISTS \
+             (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND (i.indisprimary OR c.relreplident = 'i' AND i.indisreplident))",
+            ids.join(",")
+        ))
+        .await?;
+    let ids = rows.into_iter().flatten().flatten();
+    Ok(ids.filter_map(|id| id.parse().ok()).collect())
+}

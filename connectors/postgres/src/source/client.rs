@@ -1,0 +1,11 @@
+//! A wire protocol client for replication and snapshots, which `tokio-postgres` does not support.
+//!
+//! [`connect`] opens a [`connection`] over a [`transport`], and [`auth`] logs in. [`code_page`]
+//! transcodes text for databases that do not use UTF-8, and [`error`] classifies errors.
+
+pub(crate) mod auth;
+pub(crate) mod code_page;
+pub(crate) mod connect;
+pub(crate) mod connection;
+pub(crate) mod error;
+mod transport;

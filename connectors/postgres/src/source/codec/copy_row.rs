@@ -1,0 +1,132 @@
+//! Converts COPY rows to the `pgoutput` tuple format, so that one encoder handles both snapshot and
+//! stream rows.
+
+use super::pgoutput::{TupleData, TupleValue};
+
+/// Maximum buffer capacity retained between rows.
+const RETAINED_BYTES: usize = 1 << 20;
+
+/// A tuple built from a line of COPY output.
+#[derive(Debug, Default)]
+pub(crate) struct PgCopyRow {
+    bytes: Vec<u8>,
+    count: u16,
+}
+
+impl PgCopyRow {
+    /// Parses a line, ignoring its line terminator.
+    ///
+    /// Source: PostgreSQL manual, COPY, "Text Format".
+    pub(crate) fn parse_line(&mut self, line: &[u8]) {
+        self.bytes.clear();
+        // Release the memory used by an unusually large row.
+        self.bytes.shrink_to(RETAINED_BYTES);
+        self.count = 0;
+        let mut rest = line.strip_suffix(b"\n").unwrap_or(line);
+        loop {
+            let end = memchr::memchr(b'\t', rest).unwrap_or(rest.len());
+            let (field, after) = rest.split_at(end);
+            self.push(field);
+            match after.split_first() {
+                Some((_, next)) => rest = next,
+                None => return,
+            }
+        }
+    }
+
+    /// Builds a row of `count` columns from fetched values. Missing columns are marked as
+    /// unchanged.
+    pub(crate) fn from_values(count: usize, values: &[(usize, Option<String>)]) -> Self {
+        let mut line = Self::default();
+        for column in 0..count {
+            line.count += 1;
+            match values.iter().find(|(index, _)| *index == column) {
+                Some((_, Some(text))) => {
+                    line.bytes.push(b't');
+                    line.bytes.extend((text.len() as u32).to_be_bytes());
+                    line.bytes.extend(text.as_bytes());
+                }
+                Some((_, None)) => line.bytes.push(b'n'),
+                None => line.bytes.push(b'u'),
+            }
+        }
+        line
+    }
+
+    fn push(&mut self, field: &[u8]) {
+        self.count += 1;
+        if field == b"\\N" {
+            self.bytes.push(b'n');
+            return;
+        }
+        self.bytes.push(b't');
+        let length_offset = self.bytes.len();
+        self.bytes.extend_from_slice(&[0; 4]);
+        let mut rest = field;
+        while let Some(index) = memchr::memchr(b'\\', rest) {
+            self.bytes.extend_from_slice(&rest[..index]);
+            // The server emits no other escapes.
+            self.bytes.push(match rest.get(index + 1) {
+                Some(b'b') => 8,
+                Some(b'f') => 12,
+                Some(b'n') => b'\n',
+                Some(b'r') => b'\r',
+                Some(b't') => b'\t',
+                Some(b'v') => 11,
+                Some(other) => *other,
+                None => b'\\',
+            });
+            rest = rest.get(index + 2..).unwrap_or_default();
+        }
+        self.bytes.extend_from_slice(rest);
+        // PostgreSQL values are smaller than 1 GiB.
+        let length = (self.bytes.len() - length_offset - 4) as u32;
+        self.bytes[length_offset..length_offset + 4].copy_from_slice(&length.to_be_bytes());
+    }
+
+    /// Marks columns as unchanged, as the stream does for unchanged TOAST values.
+    pub(crate) fn without(&self, is_omitted: impl Fn(usize) -> bool) -> Self {
+        let mut bytes = Vec::with_capacity(self.bytes.len());
+        for (index, datum) in self.tuple().values().enumerate() {
+            match datum {
+                _ if is_omitted(index) => bytes.push(b'u'),
+                TupleValue::Text(text) => {
+                    bytes.push(b't');
+                    bytes.extend_from_slice(&(text.len() as u32).to_be_bytes());
+                    bytes.extend_from_slice(text);
+                }
+                TupleValue::Null => bytes.push(b'n'),
+                TupleValue::Unchanged => bytes.push(b'u'),
+            }
+        }
+        Self {
+            bytes,
+            count: self.count,
+        }
+    }
+
+    pub(crate) fn tuple(&self) -> TupleData<'_> {
+        TupleData::new_unchecked(self.count, &self.bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distinguishes_escapes_nulls_and_empty_strings() {
+        let mut line = PgCopyRow::default();
+        line.parse_line(b"1\t\\N\t\ta\\tb\\\\N\\n\n");
+        let data: Vec<_> = line.tuple().values().collect();
+        assert_eq!(
+            data,
+            [
+                TupleValue::Text(b"1"),
+                TupleValue::Null,
+                TupleValue::Text(b""),
+                TupleValue::Text(b"a\tb\\N\n")
+            ]
+        );
+    }
+}

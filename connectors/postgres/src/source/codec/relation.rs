@@ -1,0 +1,267 @@
+//! A version of a table's schema, combining the stream's `Relation` message with catalog data.
+
+use std::sync::Arc;
+
+use hermod_sdk::{Column, Message, MessageMetadata, RowMetadata, RowSchema, Text};
+
+use super::{
+    column_type::{PgTypeMap, resolve_type},
+    value_json::{self, PgValueFormat},
+};
+
+/// A column as described by the stream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct PgStreamColumn {
+    pub(crate) name: String,
+    pub(crate) type_id: u32,
+    pub(crate) modifier: i32,
+    /// Whether it is part of the replica identity.
+    pub(crate) is_identity: bool,
+}
+
+/// A column as currently described by the catalog.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PgCatalogColumn {
+    pub(crate) name: String,
+    /// The attribute number, which survives a rename.
+    pub(crate) number: Option<u16>,
+    pub(crate) is_required: bool,
+    /// Whether it is part of the primary key.
+    pub(crate) is_key: bool,
+    /// Whether that key is deferrable.
+    pub(crate) is_deferrable: bool,
+}
+
+/// Restores the names that columns had at the time of the `Relation` message, where their order
+/// identifies them. Columns keep their order, and a dropped column keeps its slot.
+pub(crate) fn restore_column_names(facts: &mut [PgCatalogColumn], members: &[PgStreamColumn]) {
+    let rename = |facts: &mut [PgCatalogColumn], members: &[PgStreamColumn]| {
+        // If the counts differ, columns were added or dropped and the mapping is ambiguous.
+        if facts.len() == members.len() {
+            for (fact, member) in facts.iter_mut().zip(members) {
+                fact.name.clone_from(&member.name);
+            }
+            return true;
+        }
+        false
+    };
+    if rename(facts, members) {
+        return;
+    }
+    let (mut fact, mut start) = (0, 0);
+    for (index, member) in members.iter().enumerate() {
+        let found = facts[fact..]
+            .iter()
+            .position(|fact| fact.name == member.name);
+        if let Some(length) = found {
+            rename(&mut facts[fact..fact + length], &members[start..index]);
+            (fact, start) = (fact + length + 1, index + 1);
+        }
+    }
+    rename(&mut facts[fact..], &members[start..]);
+}
+
+/// A version of a table's schema.
+#[derive(Clone, Debug)]
+pub(crate) struct PgTableSchema {
+    pub(crate) id: u32,
+    pub(crate) database: Text,
+    pub(crate) schema: Text,
+    pub(crate) name: Text,
+    pub(crate) columns: Vec<PgColumnEncoding>,
+    /// Indexes of the key columns, in ascending order.
+    pub(crate) key: Vec<usize>,
+    /// Whether two rows may temporarily share a key within a transaction.
+    pub(crate) has_deferrable_key: bool,
+    pub(crate) shape: Arc<RowSchema>,
+    /// The metadata shared by all messages that carry a complete row.
+    pub(crate) metadata: MessageMetadata,
+}
+
+/// How a column is encoded.
+#[derive(Clone, Debug)]
+pub(crate) struct PgColumnEncoding {
+    pub(crate) name: String,
+    /// The attribute number, if the name was found in the catalog.
+    pub(crate) number: Option<u16>,
+    pub(crate) type_id: u32,
+    /// The JSON-encoded name, followed by a colon.
+    pub(crate) label: Box<[u8]>,
+    pub(crate) format: PgValueFormat,
+    pub(crate) is_identity: bool,
+}
+
+/// A table's OID and qualified name.
+pub(crate) struct PgTableIdent<'a> {
+    pub(crate) id: u32,
+    pub(crate) database: &'a Text,
+    pub(crate) schema: &'a str,
+    pub(crate) name: &'a str,
+}
+
+impl PgTableSchema {
+    /// Builds a table schema. The type names are those that the server prints.
+    pub(crate) fn new(
+        ident: &PgTableIdent<'_>,
+        identity: u8,
+        stream_columns: &[PgStreamColumn],
+        type_names: &[String],
+        catalog_columns: &[PgCatalogColumn],
+        types: &PgTypeMap,
+    ) -> Self {
+        let catalog_column = |stream_column: &PgStreamColumn| {
+            catalog_columns
+                .iter()
+                .find(|catalog_column| catalog_column.name == stream_column.name)
+        };
+        let is_primary = |stream_column: &PgStreamColumn| {
+            catalog_column(stream_column).is_some_and(|catalog_column| catalog_column.is_key)
+        };
+        // With REPLICA IDENTITY FULL the server flags every column, so the flags do not indicate
+        // the key. With an index as the identity, a delete carries only that index's columns.
+        let has_primary = identity != b'i' && stream_columns.iter().any(is_primary);
+        let is_key = |stream_column: &PgStreamColumn| {
+            if has_primary {
+                is_primary(stream_column)
+            } else {
+                stream_column.is_identity && identity != b'f'
+            }
+        };
+        let mut columns = Vec::with_capacity(stream_columns.len());
+        let mut encodings = Vec::with_capacity(stream_columns.len());
+        for (index, stream_column) in stream_columns.iter().enumerate() {
+            let value = resolve_type(stream_column.type_id, stream_column.modifier, types);
+            let mut column = Column::new(&*stream_column.name, value.kind);
+            column.list = value.format.delimiter.is_some();
+            column.key = is_key(stream_column);
+            column.nullable = !column.key
+                && !catalog_column(stream_column)
+                    .is_some_and(|catalog_column| catalog_column.is_required);
+            column.size = value.size;
+            column.scale = value.scale;
+            column.native = type_names
+                .get(index)
+                .map(|name| Text::from(&**name))
+                .unwrap_or_default();
+            columns.push(column);
+            let mut label = bytes::BytesMut::new();
+            value_json::write_text(&mut label, stream_column.name.as_bytes());
+            label.extend_from_slice(b":");
+            encodings.push(PgColumnEncoding {
+                name: stream_column.name.clone(),
+                number: catalog_column(stream_column)
+                    .and_then(|catalog_column| catalog_column.number),
+                type_id: stream_column.type_id,
+                label: label.to_vec().into(),
+                format: value.format,
+                is_identity: stream_column.is_identity,
+            });
+        }
+        let key = columns.iter().enumerate().filter(|(_, column)| column.key);
+        let key = key.map(|(index, _)| index).collect();
+        let shape = RowSchema::new(columns);
+        Self {
+            id: ident.id,
+            database: ident.database.clone(),
+            schema: ident.schema.into(),
+            name: ident.name.into(),
+            columns: encodings,
+            key,
+            has_deferrable_key: has_primary
+                && catalog_columns
+                    .iter()
+                    .any(|catalog_column| catalog_column.is_deferrable),
+            metadata: Message::new("", "")
+                .with_row(RowMetadata::new(Arc::clone(&shape)))
+                .metadata,
+            shape,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn table(identity: u8, identifies: [bool; 2], facts: &[PgCatalogColumn]) -> PgTableSchema {
+        let member = |name: &str, identifies| PgStreamColumn {
+            name: name.to_owned(),
+            type_id: 23,
+            modifier: -1,
+            is_identity: identifies,
+        };
+        let ident = PgTableIdent {
+            id: 1,
+            database: &"d".into(),
+            schema: "public",
+            name: "t",
+        };
+        let members = [member("id", identifies[0]), member("b", identifies[1])];
+        PgTableSchema::new(&ident, identity, &members, &[], facts, &PgTypeMap::new())
+    }
+
+    fn catalog_columns() -> Vec<PgCatalogColumn> {
+        let fact = |name: &str, is_key| PgCatalogColumn {
+            name: name.to_owned(),
+            number: None,
+            is_required: is_key,
+            is_key,
+            is_deferrable: false,
+        };
+        vec![fact("id", true), fact("b", false)]
+    }
+
+    #[test]
+    fn case_pg9_full_identity_takes_key_from_catalog() {
+        assert_eq!(table(b'f', [true, true], &catalog_columns()).key, [0]);
+        // Without a primary key the table has no key, even though every column is flagged.
+        assert!(table(b'f', [true, true], &[]).key.is_empty());
+    }
+
+    #[test]
+    fn renamed_column_is_matched_by_position() {
+        let renamed = |current: &[&str], streamed: &[&str]| {
+            let fact = |name: &&str| PgCatalogColumn {
+                name: (*name).to_owned(),
+                ..PgCatalogColumn::default()
+            };
+            let member = |name: &&str| PgStreamColumn {
+                name: (*name).to_owned(),
+                type_id: 23,
+                modifier: -1,
+                is_identity: false,
+            };
+            let mut facts: Vec<_> = current.iter().map(fact).collect();
+            restore_column_names(&mut facts, &streamed.iter().map(member).collect::<Vec<_>>());
+            facts
+                .into_iter()
+                .map(|fact| fact.name)
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
+        assert_eq!(renamed(&["id", "b", "a"], &["id", "a", "b"]), "id a b");
+        assert_eq!(
+            renamed(&["id", "x", "b", "new"], &["id", "a", "b"]),
+            "id a b new"
+        );
+        // One of the two was dropped, either earlier or later.
+        assert_eq!(
+            renamed(&["id", "-", "x", "b"], &["id", "a", "b"]),
+            "id - x b"
+        );
+        assert_eq!(
+            renamed(&["id", "b", "x", "new"], &["id", "b", "a"]),
+            "id b x new"
+        );
+    }
+
+    #[test]
+    fn identity_index_columns_are_the_key() {
+        assert_eq!(table(b'i', [false, true], &catalog_columns()).key, [1]);
+    }
+
+    #[test]
+    fn dropped_table_keeps_key_from_stream() {
+        assert_eq!(table(b'd', [true, false], &[]).key, [0]);
+    }
+}

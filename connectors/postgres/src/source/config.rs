@@ -1,0 +1,226 @@
+//! Configuration of the `postgres_cdc` source.
+
+use std::path::PathBuf;
+
+use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
+use hermod_connectors_sql::tls_mode::PostgresTlsMode;
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Secret};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::{
+    config::{
+        PgConnectionFields, default_application_name, default_connect_timeout_ms, default_port,
+        default_timeout_ms,
+    },
+    quote::PgTableName,
+};
+
+/// When to take a snapshot of the existing rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum PostgresSnapshot {
+    /// Take an initial snapshot of all rows, then stream changes.
+    #[default]
+    Initial,
+    /// Stream changes only, without a snapshot.
+    Never,
+    /// Take an initial snapshot, and take a new one instead of stopping whenever changes are
+    /// missing. The target tables are truncated and reloaded.
+    #[serde(rename = "when_needed")]
+    WhenNeeded,
+}
+
+/// Configuration of the `postgres_cdc` source.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+#[schemars(rename = "PostgresCaptureConfig")]
+pub struct PostgresCdcConfig {
+    /// Connection string, as a URL (`postgres://user:password@host:5432/db`) or as libpq
+    /// keyword/value pairs (`host=… user=…`). Use either this or `host` and its related fields. It
+    /// must point to the server itself, not to a connection pooler.
+    #[serde(default)]
+    pub connection_string: Option<Secret>,
+    /// Host name, IP address, or Unix socket directory. Defaults to `localhost`. Separate multiple
+    /// hosts with commas; the first one that is not a standby is used.
+    #[serde(default)]
+    pub host: Option<String>,
+    /// Server port.
+    #[serde(default = "default_port")]
+    #[schemars(range(min = 1))]
+    pub port: u16,
+    /// User to connect as. Defaults to the operating system user that runs Hermod. The user needs
+    /// the REPLICATION attribute.
+    #[serde(default)]
+    pub user: Option<String>,
+    /// The user's password.
+    #[serde(default)]
+    pub password: Option<Secret>,
+    /// Database name. Defaults to the user name.
+    #[serde(default)]
+    pub dbname: Option<String>,
+    /// TLS mode. Defaults to `prefer` unless the connection string sets it. Only `verify-full`
+    /// protects against server impersonation.
+    #[serde(default)]
+    pub sslmode: Option<PostgresTlsMode>,
+    /// PEM file with the CA certificates used to verify the server, instead of the system trust
+    /// store.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub sslrootcert: Option<PathBuf>,
+    /// TLS settings: the client certificate, for certificate authentication, and the CA file, which
+    /// can also be set with `sslrootcert`.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub tls: Option<TlsSettings>,
+    /// Proxy to connect through. If unset, Hermod connects directly and ignores proxy environment
+    /// variables.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub proxy: Option<ProxySettings>,
+    /// Tables to capture: `table`, `schema.table`, or `schema.*` for all tables in the schema at
+    /// the time CDC is set up. If empty, all tables in the publication `publication_name` are
+    /// captured.
+    #[schemars(example = ["public.orders"])]
+    pub tables: Vec<String>,
+    /// When to take a snapshot of the existing rows.
+    #[serde(default)]
+    pub snapshot: PostgresSnapshot,
+    /// Name of the replication slot that retains changes until Hermod has stored them. Defaults to
+    /// a slot dedicated to the workflow.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub slot_name: Option<String>,
+    /// Name of the publication that contains the captured tables. Defaults to a publication
+    /// dedicated to the workflow.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub publication_name: Option<String>,
+    /// Whether to synchronize the slot to standbys, so that CDC continues after a failover.
+    /// Requires PostgreSQL 17 or later.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true))]
+    pub failover: bool,
+    /// Number of connections used for the initial snapshot.
+    #[serde(default = "default_snapshot_connections")]
+    #[schemars(range(min = 1, max = 32), extend("x-advanced" = true))]
+    pub snapshot_connections: u16,
+    /// Interval between heartbeats written to the server's WAL, in milliseconds. Heartbeats advance
+    /// the slot while the captured tables are idle. Set to 0 to disable them.
+    #[serde(default = "default_heartbeat_ms")]
+    #[schemars(range(max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub heartbeat_ms: u64,
+    /// Maximum amount of WAL that the server may retain for the slot, in bytes. Above this limit,
+    /// the slot is dropped to keep the server's disk from filling up, and CDC stops until a new
+    /// snapshot is taken. Set to 0 for no limit.
+    #[serde(default)]
+    #[schemars(extend("x-advanced" = true, "x-unit" = "bytes"))]
+    pub retained_bytes_max: u64,
+    /// Application name shown for the connections in `pg_stat_activity`.
+    #[serde(default = "default_application_name")]
+    #[schemars(length(min = 1, max = 63), extend("x-advanced" = true))]
+    pub application_name: String,
+    /// Timeout for connecting to one server, in milliseconds.
+    #[serde(default = "default_connect_timeout_ms")]
+    #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub connect_timeout_ms: u64,
+}
+
+fn default_snapshot_connections() -> u16 {
+    2
+}
+
+fn default_heartbeat_ms() -> u64 {
+    10_000
+}
+
+impl PostgresCdcConfig {
+    /// Returns the default configuration for the given tables on the local server.
+    pub fn new(tables: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        Self {
+            connection_string: None,
+            host: None,
+            port: default_port(),
+            user: None,
+            password: None,
+            dbname: None,
+            sslmode: None,
+            sslrootcert: None,
+            tls: None,
+            proxy: None,
+            tables: tables.into_iter().map(Into::into).collect(),
+            snapshot: PostgresSnapshot::default(),
+            slot_name: None,
+            publication_name: None,
+            failover: false,
+            snapshot_connections: default_snapshot_connections(),
+            heartbeat_ms: default_heartbeat_ms(),
+            retained_bytes_max: 0,
+            application_name: default_application_name(),
+            connect_timeout_ms: default_connect_timeout_ms(),
+        }
+    }
+
+    pub(crate) fn connection_fields(&self) -> PgConnectionFields<'_> {
+        PgConnectionFields {
+            connection_string: self.connection_string.as_ref(),
+            host: self.host.as_deref(),
+            port: self.port,
+            user: self.user.as_deref(),
+            password: self.password.as_ref(),
+            dbname: self.dbname.as_deref(),
+            sslmode: self.sslmode,
+            sslrootcert: self.sslrootcert.as_deref(),
+            tls: self.tls.as_ref(),
+            proxy: self.proxy.as_ref(),
+            application_name: &self.application_name,
+            timeout_ms: default_timeout_ms(),
+            connect_timeout_ms: self.connect_timeout_ms,
+        }
+    }
+}
+
+/// Returns whether `name` is a valid slot name.
+///
+/// Source: PostgreSQL manual, "Replication Slots".
+fn is_slot_name(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+    (1..=63).contains(&name.len()) && name.chars().all(is_allowed)
+}
+
+impl ConnectorConfig for PostgresCdcConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        if self.connection_string.is_some() && self.host.is_some() {
+            problems.add(
+                "/host",
+                "cannot be combined with `connection_string`; set only one of them",
+            );
+        }
+        if let Some(name) = self.slot_name.as_deref()
+            && !is_slot_name(name)
+        {
+            let message = "must consist of 1 to 63 lowercase letters, digits and underscores";
+            problems.add("/slot_name", message);
+        }
+        if self.tables.is_empty() && self.publication_name.is_none() {
+            let message =
+                "list the tables to capture, or set `publication_name` to an existing publication";
+            problems.add("/tables", message);
+        }
+        for (index, table) in self.tables.iter().enumerate() {
+            if let Err(error) = table.parse::<PgTableName>() {
+                problems.add(format!("/tables/{index}"), error.to_string());
+            }
+        }
+    }
+
+    fn example() -> Value {
+        json!({
+            "connection_string": "${env:ORDERS_DATABASE}",
+            "tables": ["public.orders"],
+        })
+    }
+}

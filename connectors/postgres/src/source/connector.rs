@@ -1,0 +1,578 @@
+//! The `Source` implementation of `postgres_cdc`.
+
+use std::{
+    hash::{BuildHasher as _, RandomState},
+    sync::Arc,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use hermod_sdk::{
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceBatch, SourceCapabilities, SourceCommand, SourceConnector,
+    SourceContext, SourceGauge, SourceReport, Text,
+};
+use tokio::{
+    sync::{
+        mpsc::{UnboundedSender, unbounded_channel},
+        watch,
+    },
+    task::JoinSet,
+    time::timeout,
+};
+
+use super::{
+    PostgresCdcConfig, PostgresCdcPosition, PostgresSnapshot,
+    catalog::{PgCatalog, tables},
+    client::connect::PgCdcEndpoint,
+    output::{PgCdcBatchResult, PgCdcOutput},
+    position::{
+        PgCdcOffset,
+        pending::{self, PendingSnapshotTables},
+    },
+    progress::ReplicationProgress,
+    publication::{
+        self, PublicationSpec,
+        guard::{GuardStatus, PublicationGuard},
+        metadata::AddedTable,
+    },
+    queue::{ByteQueueReceiver, queue},
+    setup, slot,
+    snapshot::incremental::ResnapshotChannels,
+    stream::{
+        replication::PgReplicationTask,
+        resync,
+        slot_monitor::{RetainedWal, SlotMonitor},
+    },
+};
+use crate::source::error::gap;
+
+/// Capacity of the output queue, in batches of about 1 MiB and in bytes.
+const QUEUE_BATCHES: usize = 4;
+const QUEUE_BYTES: u32 = 8 << 20;
+/// Timeout for a graceful shutdown of the replication stream.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Captures changes from PostgreSQL tables through logical replication.
+pub struct PostgresCdcSource {
+    batches: ByteQueueReceiver<PgCdcBatchResult>,
+    ready: PositionedMessages<PgCdcOffset>,
+    base: Arc<PostgresCdcPosition>,
+    progress: Arc<ReplicationProgress>,
+    commands: UnboundedSender<PendingSnapshotTables>,
+    /// Snapshot requests received during the initial snapshot. The decoder handles them only
+    /// afterward, so they are added to positions here.
+    deferred_snapshots: PendingSnapshotTables,
+    /// The error that is blocking incremental snapshots, if any.
+    snapshot_error: watch::Receiver<Option<String>>,
+    generation: u64,
+    position_per_message: bool,
+    endpoint: PgCdcEndpoint,
+    publication: String,
+    /// Tables that were added to the publication later, until a position that includes them is
+    /// stored.
+    unconfirmed: Option<UnconfirmedTables>,
+    retained: watch::Receiver<RetainedWal>,
+    /// Describes which configured tables are not captured, and why.
+    warning: Option<String>,
+    guard: watch::Sender<GuardStatus>,
+    /// Both task sets are aborted when the source is dropped.
+    tasks: JoinSet<()>,
+    monitors: JoinSet<()>,
+}
+
+/// Tables that were added to the publication and are not yet recorded in a stored position.
+struct UnconfirmedTables {
+    tables: Vec<u32>,
+    /// The first offset whose position includes them.
+    included_from: Option<PgCdcOffset>,
+}
+
+impl UnconfirmedTables {
+    /// Returns whether a position includes all the tables. The first position emitted after they
+    /// are queued does; later ones omit the tables that have completed.
+    fn is_included_in(&self, cdc_position: &PostgresCdcPosition) -> bool {
+        let pending = pending::decode(&cdc_position.waiting);
+        let mut tables = self.tables.iter();
+        tables.all(|table| {
+            pending.contains_key(table)
+                || cdc_position.again.iter().any(|state| state.table == *table)
+        })
+    }
+
+    /// Returns whether a stored position accounts for the tables. An older position may have the
+    /// same offset.
+    fn is_confirmed_by(&self, cdc_position: &PostgresCdcPosition) -> bool {
+        let from = self.included_from;
+        from.is_some_and(|from| cdc_position.offset() > from || self.is_included_in(cdc_position))
+    }
+}
+
+/// The result of one read.
+pub(crate) enum PgCdcReadResult {
+    /// Messages, and the position after them.
+    Messages(Vec<Message>, PostgresCdcPosition),
+    /// An idle position, without messages.
+    Idle(PostgresCdcPosition),
+}
+
+impl PostgresCdcSource {
+    /// Opens the source at a position, or starts CDC if there is none.
+    async fn open_at(
+        config: &PostgresCdcConfig,
+        position: Option<Position>,
+        cx: &SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        let cdc_position = match position {
+            Some(position) => Some(position.decode::<PostgresCdcPosition>()?),
+            None => None,
+        };
+        let mut replication = config.replication_task(cx)?;
+        let is_requested = cdc_position
+            .as_ref()
+            .is_some_and(|cdc_position| cdc_position.anew);
+        let may_resync = is_requested || replication.snapshot == PostgresSnapshot::WhenNeeded;
+        let result = if is_requested {
+            Err(gap("a new snapshot was requested"))
+        } else {
+            Self::start(
+                replication.clone(),
+                &config.tables,
+                cdc_position,
+                cx.generation,
+            )
+            .await
+        };
+        match result {
+            Err(gap) if gap.is_gap() && may_resync => {
+                resync::drop_slot(&replication, &gap).await?;
+                replication.replaces = true;
+                Self::start(replication, &config.tables, None, cx.generation).await
+            }
+            result => result,
+        }
+    }
+
+    async fn start(
+        replication: PgReplicationTask,
+        tables: &[String],
+        cdc_position: Option<PostgresCdcPosition>,
+        generation: u64,
+    ) -> Result<Self, ConnectorError> {
+        let mut catalog = PgCatalog::new(replication.endpoint.clone(), Text::new());
+        let spec = PublicationSpec {
+            publication: &replication.publication,
+            slot: &replication.slot,
+            tables,
+            since: cdc_position.as_ref().map(|cdc_position| cdc_position.lsn),
+        };
+        let state = publication::ensure(&mut catalog, &spec).await?;
+        if let Some(warning) = &state.warning {
+            tracing::warn!(publication = replication.publication, "{warning}");
+        }
+        // I11: the publication is now in effect, and creating the slot may take a long time.
+        let mut monitors = JoinSet::new();
+        let guard = PublicationGuard::new(catalog.with_new_session(), &spec, &state).await?;
+        let guard_status = guard.status.clone();
+        monitors.spawn(guard.run());
+        let acquired = replication.acquire_slot(cdc_position).await?;
+        let (sender, batches) = queue(QUEUE_BATCHES, QUEUE_BYTES);
+        let (commands, commands_rx) = unbounded_channel();
+        let (error_tx, snapshot_error) = watch::channel(None);
+        let requests = ResnapshotChannels {
+            tables: commands_rx,
+            last_error: error_tx,
+        };
+        // The opening position may not have been delivered yet, so confirm nothing new to the
+        // server.
+        let progress = Arc::new(ReplicationProgress::starting_at(acquired.confirmed));
+        let base = Arc::new(acquired.position.clone());
+        let output = PgCdcOutput::new(sender, acquired.position.clone(), generation);
+        let (retained_tx, retained) = watch::channel(RetainedWal::default());
+        let watch = SlotMonitor {
+            catalog,
+            slot: replication.slot.clone(),
+            has_heartbeat: replication.has_heartbeat,
+            interval: replication.idle_interval,
+            bytes_max: replication.retained_bytes_max,
+            progress: Arc::clone(&progress),
+            retained: retained_tx,
+        };
+        let mut source = Self {
+            batches,
+            ready: PositionedMessages::default(),
+            base,
+            progress: Arc::clone(&progress),
+            commands,
+            deferred_snapshots: PendingSnapshotTables::new(),
+            snapshot_error,
+            generation,
+            position_per_message: false,
+            endpoint: replication.endpoint.clone(),
+            publication: replication.publication.clone(),
+            unconfirmed: None,
+            retained,
+            warning: state.warning,
+            guard: guard_status,
+            tasks: JoinSet::new(),
+            monitors,
+        };
+        // Queue the backfills first, so that the task emits a position that includes them before
+        // anything else.
+        source.queue_backfills(&state.backfills)?;
+        let run = replication.run(acquired, output, progress, requests);
+        source.tasks.spawn(run);
+        source.monitors.spawn(watch.run());
+        Ok(source)
+    }
+
+    /// Queues backfills for tables that were added to the publication later.
+    fn queue_backfills(&mut self, tables: &[AddedTable]) -> Result<(), ConnectorError> {
+        if tables.is_empty() {
+            return Ok(());
+        }
+        self.request_snapshot(
+            tables
+                .iter()
+                .map(|added| (added.table, added.replaces))
+                .collect(),
+        )?;
+        self.unconfirmed = Some(UnconfirmedTables {
+            tables: tables.iter().map(|added| added.table).collect(),
+            included_from: None,
+        });
+        Ok(())
+    }
+
+    /// Returns the WAL retained for the slot, as of the last check.
+    fn retained(&self) -> RetainedWal {
+        *self.retained.borrow()
+    }
+
+    /// Waits for messages or an idle position.
+    ///
+    /// # Cancel safety
+    /// Dropping the future loses no data.
+    pub(crate) async fn next_batch(
+        &mut self,
+        limit: ReadLimit,
+    ) -> Result<PgCdcReadResult, ConnectorError> {
+        if self.ready.is_empty() {
+            let mut guard = self.guard.subscribe();
+            let must_reopen = async { guard.wait_for(|it| it.must_reopen).await.is_ok() };
+            let batch = tokio::select! {
+                biased;
+                true = must_reopen => return Err(tables_changed()),
+                Some(Err(error)) = self.monitors.join_next() => {
+                    let message = "the task that monitors the slot or the publication has failed";
+                    return Err(ConnectorError::new(ErrorKind::Internal, message).with_source(error));
+                }
+                batch = self.batches.recv() => batch,
+            };
+            let batch = batch.ok_or_else(|| {
+                ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped")
+            })??;
+            self.base = batch.base;
+            if let Some(unconfirmed) = &mut self.unconfirmed
+                && unconfirmed.included_from.is_none()
+                && unconfirmed.is_included_in(&self.base)
+            {
+                unconfirmed.included_from = Some(batch.end);
+            }
+            if self.base.copy.is_none() {
+                self.deferred_snapshots.clear();
+            } else if !self.deferred_snapshots.is_empty() {
+                self.base = Arc::new(self.base.with_pending(&self.deferred_snapshots));
+            }
+            if batch.steps.is_empty() {
+                return Ok(PgCdcReadResult::Idle(self.base.with_offset(batch.end)));
+            }
+            self.ready = batch.steps;
+        }
+        let (mut messages, offsets) = self.ready.take(limit);
+        if self.position_per_message || !self.deferred_snapshots.is_empty() {
+            for (message, after) in messages.iter_mut().zip(&offsets) {
+                let has_position = message.position.is_some();
+                if self.position_per_message && !has_position
+                    || has_position && !self.deferred_snapshots.is_empty()
+                {
+                    message.position = Some(self.position(*after));
+                }
+            }
+        }
+        let end = offsets.back().copied();
+        let end = end.unwrap_or_else(|| self.base.offset());
+        Ok(PgCdcReadResult::Messages(
+            messages,
+            self.base.with_offset(end),
+        ))
+    }
+
+    fn position(&self, offset: PgCdcOffset) -> Position {
+        Position::encode(self.generation, &self.base.with_offset(offset))
+    }
+
+    /// I1: everything before the position has reached the workflow's acknowledgment level, so the
+    /// server may discard it.
+    pub(crate) fn confirm(&self, cdc_position: &PostgresCdcPosition) {
+        // During the initial snapshot, this is the LSN at which streaming starts.
+        self.progress.advance_durable(cdc_position.lsn);
+        self.progress.changed.notify_one();
+    }
+
+    /// Requests incremental snapshots of tables. Flagged tables are truncated in the target first,
+    /// so that deleted rows do not remain there.
+    pub(crate) fn request_snapshot(
+        &mut self,
+        tables: PendingSnapshotTables,
+    ) -> Result<(), ConnectorError> {
+        let cdc_position = self.base.with_pending(&tables);
+        if cdc_position.waiting.len() > pending::BYTES_MAX {
+            let message = format!(
+                "cannot queue {} tables for a snapshot at once; request fewer now and the rest later",
+                pending::decode(&cdc_position.waiting).len()
+            );
+            return Err(ConnectorError::new(ErrorKind::Invalid, message));
+        }
+        if cdc_position.copy.is_some() {
+            pending::add(&mut self.deferred_snapshots, &tables);
+            self.base = Arc::new(cdc_position);
+        }
+        let ended = |_| ConnectorError::new(ErrorKind::Unavailable, "the CDC task has stopped");
+        self.commands.send(tables).map_err(ended)
+    }
+
+    pub(crate) async fn shut_down(&mut self) {
+        self.progress.stop();
+        self.batches.close();
+        // Discard queued batches to unblock their sender.
+        while self.batches.try_recv().is_ok() {}
+        if timeout(SHUTDOWN_TIMEOUT, self.tasks.join_next())
+            .await
+            .is_err()
+        {
+            tracing::debug!("replication stream did not shut down in time; aborting it");
+        }
+        self.tasks.shutdown().await;
+        self.monitors.shutdown().await;
+    }
+}
+
+#[async_trait]
+impl Source for PostgresCdcSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        let (messages, cdc_position) = match self.next_batch(limit).await? {
+            PgCdcReadResult::Messages(messages, cdc_position) => (messages, cdc_position),
+            PgCdcReadResult::Idle(cdc_position) => (Vec::new(), cdc_position),
+        };
+        let last = messages.last().and_then(|message| message.position.clone());
+        let position = last.unwrap_or_else(|| Position::encode(self.generation, &cdc_position));
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        self.position_per_message = each;
+    }
+
+    async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
+        if position.generation() == self.generation {
+            let cdc_position = position.decode()?;
+            self.confirm(&cdc_position);
+            let unconfirmed = self.unconfirmed.as_ref();
+            if unconfirmed.is_some_and(|unconfirmed| unconfirmed.is_confirmed_by(&cdc_position)) {
+                let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
+                let slot = &self.base.slot.slot;
+                publication::confirm_backfills(&mut catalog, &self.publication, slot).await?;
+                // Until this succeeds, every acknowledgment retries it.
+                self.unconfirmed = None;
+            }
+        }
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.shut_down().await;
+        Ok(())
+    }
+
+    fn report(&self) -> SourceReport {
+        let retained = self.retained();
+        let mut report = SourceReport::default();
+        report.snapshot.clone_from(&self.progress.snapshot.borrow());
+        report.phase = if report.snapshot.is_some() {
+            "snapshotting"
+        } else {
+            "streaming changes"
+        }
+        .into();
+        report
+            .gauges
+            .push(SourceGauge::new("retained_bytes", retained.bytes as f64));
+        if let Some(left) = retained.remaining_bytes {
+            report
+                .gauges
+                .push(SourceGauge::new("left_bytes", left as f64));
+        }
+        let (guard_status, snapshot_error) = (self.guard.borrow(), self.snapshot_error.borrow());
+        let own = self
+            .warning
+            .iter()
+            .chain(&*snapshot_error)
+            .map(String::as_str);
+        let warnings: Vec<_> = own.chain(guard_status.warnings()).collect();
+        report.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
+        report
+    }
+
+    async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
+        let SourceCommand::Snapshot { tables, .. } = command else {
+            let message = format!(
+                "this source does not support the command `{}`",
+                command.name()
+            );
+            return Err(ConnectorError::new(ErrorKind::Invalid, message));
+        };
+        let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
+        let all = tables::resolve_for_resnapshot(&mut catalog, &self.publication, &tables).await?;
+        // Truncate first, so that rows deleted at the source do not remain in the target.
+        self.request_snapshot(all.iter().map(|table| (*table, true)).collect())?;
+        self.guard
+            .send_modify(|status| status.diverged.retain(|table, _| !all.contains(table)));
+        Ok(())
+    }
+}
+
+fn tables_changed() -> ConnectorError {
+    let message = "a table was replaced, or its children or replica identity changed; reconnecting to update the publication";
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
+
+/// Returns the default name of the slot and the publication: the workflow and source names,
+/// restricted to the characters allowed in a slot name.
+fn default_object_name(cx: &SourceContext) -> String {
+    const BYTES_MAX: usize = 63;
+    let full_name = format!("hermod_{}_{}", cx.workflow, cx.source);
+    let sanitize = |c: char| {
+        if c.is_ascii_lowercase() || c.is_ascii_digit() {
+            c
+        } else {
+            '_'
+        }
+    };
+    let name: String = full_name
+        .to_ascii_lowercase()
+        .chars()
+        .map(sanitize)
+        .collect();
+    if name == full_name && name.len() <= BYTES_MAX {
+        return name;
+    }
+    // Append a hash, so that names that differ only in replaced or truncated characters do not
+    // collide.
+    let hash = <sha2::Sha256 as sha2::Digest>::digest(full_name.as_bytes());
+    let tail = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]);
+    format!("{}_{tail:08x}", &name[..name.len().min(BYTES_MAX - 9)])
+}
+
+impl PostgresCdcConfig {
+    pub(crate) fn replication_task(
+        &self,
+        cx: &SourceContext,
+    ) -> Result<PgReplicationTask, ConnectorError> {
+        let default_name = || default_object_name(cx);
+        Ok(PgReplicationTask {
+            endpoint: PgCdcEndpoint::from_config(self)?,
+            slot: self.slot_name.clone().unwrap_or_else(default_name),
+            publication: self.publication_name.clone().unwrap_or_else(default_name),
+            snapshot: self.snapshot,
+            replaces: false,
+            sessions: self.snapshot_connections.into(),
+            is_failover: self.failover,
+            idle_interval: Duration::from_millis(self.heartbeat_ms.max(100)),
+            has_heartbeat: self.heartbeat_ms > 0,
+            retained_bytes_max: self.retained_bytes_max,
+            // Watermarks of earlier runs are also in the WAL, and are replayed after a restart.
+            run_id: format!("{:016x}", RandomState::new().hash_one(&cx.workflow)),
+        })
+    }
+}
+
+#[async_trait]
+impl SourceConnector for PostgresCdcSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "postgres_cdc",
+        title: "PostgreSQL CDC",
+        summary: "Takes a snapshot of PostgreSQL tables, then streams their changes through logical replication.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: true,
+        partial: false,
+    };
+    const VERIFIED: Option<&'static str> = Some("PostgreSQL 14, 15 and 18");
+    type Config = PostgresCdcConfig;
+    type At = PostgresCdcPosition;
+
+    async fn open(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        match Self::open_at(&config, position, &cx).await {
+            Err(error) => Err(setup::with_remedies(&config, error).await),
+            opened => opened,
+        }
+    }
+
+    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        let result = async {
+            let origin = PgCdcEndpoint::from_config(config)?;
+            let mut connection = origin
+                .connect(super::client::auth::PgSessionMode::Replication)
+                .await?;
+            slot::identify(&mut connection).await.map(|_| ())
+        };
+        match result.await {
+            Err(error) => Err(setup::with_remedies(config, error).await),
+            result => result,
+        }
+    }
+
+    fn terms(_: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).with_transactions()
+    }
+
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        setup::inspect(config).await
+    }
+
+    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        setup::tables(config).await
+    }
+
+    async fn sample(
+        config: &Self::Config,
+        dataset: &Dataset,
+        messages: usize,
+    ) -> Result<Vec<Message>, ConnectorError> {
+        setup::sample(config, dataset, messages).await
+    }
+
+    /// Returns only the slot. The address and publication may change while the slot stays in use,
+    /// which must not make it look orphaned. Publications record the slot that they were created
+    /// for.
+    fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
+        let slot = config
+            .slot_name
+            .clone()
+            .unwrap_or_else(|| default_object_name(cx));
+        Some(format!("slot `{slot}`").into())
+    }
+
+    async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
+        setup::remove(config, cx).await
+    }
+}

@@ -1,0 +1,31 @@
+//! Errors for gaps in the change stream, with their remedies.
+
+use hermod_sdk::ConnectorError;
+
+use super::{codec, error};
+use crate::quote::literal;
+
+/// Remedy for missing changes. It must be applicable while the workflow is stopped.
+const GAP_REMEDY: &str = "set the source's `snapshot` to `when_needed` and start the workflow; a new snapshot of all \
+ tables then replaces the data captured so far";
+
+/// Creates the fatal error for missing changes.
+pub(crate) fn gap(message: impl Into<String>) -> ConnectorError {
+    ConnectorError::gap(message).with_mend(GAP_REMEDY)
+}
+
+/// Extends the remedy of a gap that is detected only while streaming. The source resynchronizes
+/// only when it cannot start, so the slot must be dropped or the same gap would recur.
+pub(crate) fn with_drop_slot_hint(error: ConnectorError, slot: &str) -> ConnectorError {
+    if !error.is_gap() {
+        return error;
+    }
+    let drop = format!("SELECT pg_drop_replication_slot({})", literal(slot));
+    error.with_mend(format!("run `{drop}` on the server, then {GAP_REMEDY}"))
+}
+
+/// Converts a parse error into a fatal error, because later messages may depend on the unreadable
+/// one.
+pub(crate) fn parse_error(error: codec::pgoutput::PgoutputParseError) -> ConnectorError {
+    error::gap(error.to_string())
+}

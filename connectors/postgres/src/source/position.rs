@@ -1,0 +1,317 @@
+//! Source positions of `postgres_cdc`.
+
+pub(crate) mod lsn;
+pub(crate) mod pending;
+
+use std::sync::Arc;
+
+use hermod_sdk::{Text, TypedPosition};
+use serde::{Deserialize, Serialize};
+
+use lsn::Lsn;
+use pending::PendingSnapshotTables;
+
+/// Position of the `postgres_cdc` source. Positions are comparable only within one slot of one
+/// server.
+///
+/// It stays small regardless of the number of tables, because tables are snapshotted in OID order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PostgresCdcPosition {
+    /// Identity of the slot.
+    #[serde(flatten)]
+    pub slot: Arc<PostgresSlot>,
+    /// Every transaction that committed before this LSN has been processed.
+    pub lsn: Lsn,
+    /// Number of processed messages of the transaction that commits at exactly this LSN.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub done: u64,
+    /// The server's timeline at this position, if it differs from the one on which the slot was
+    /// created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub promoted_to: Option<u32>,
+    /// Progress of the initial snapshot, until it completes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copy: Option<PostgresSnapshotState>,
+    /// Progress of the incremental snapshot that is running.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub again: Vec<PostgresResnapshotState>,
+    /// Tables queued for an incremental snapshot, as delta-encoded OIDs such as `16400 6*4999`.
+    #[serde(default, skip_serializing_if = "is_blank")]
+    pub waiting: Text,
+    /// Whether to restart CDC with a new slot and a snapshot that replaces the data captured so
+    /// far. Only [`begin_anew`](Self::begin_anew) sets this.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub anew: bool,
+}
+
+/// Identifies a slot, even among slots with the same name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PostgresSlot {
+    /// The server's system identifier.
+    pub system: Text,
+    /// The server's timeline when the slot was created.
+    pub timeline: u32,
+    /// The slot's name.
+    pub slot: Text,
+    /// The LSN from which the slot has every change.
+    pub since: Lsn,
+}
+
+/// Progress of the initial snapshot.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PostgresSnapshotState {
+    /// OID of the table being copied. All tables with a lower OID are complete.
+    pub table: u32,
+    /// Page of the last processed row; `row` is its item number. Page 0, row 0 precedes the first
+    /// row.
+    pub page: u32,
+    /// See `page`.
+    pub row: u16,
+    /// The table's filenode. If it changes, the rows have moved and the table is restarted.
+    #[serde(default, skip_serializing_if = "is_none")]
+    pub file: u32,
+    /// Identifies the read of the table, for tables whose rows may move between two reads.
+    #[serde(default, skip_serializing_if = "is_none")]
+    pub reading: u32,
+    /// Whether sinks truncate the tables first, so that deleted rows do not remain in the target.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub replaces: bool,
+    /// The `txid_snapshot` of the initial snapshot. After an interruption, it determines which rows
+    /// are also in the stream.
+    #[serde(default, skip_serializing_if = "is_blank")]
+    pub seen: Text,
+}
+
+/// Progress of a table's incremental snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PostgresResnapshotState {
+    /// OID of the table.
+    pub table: u32,
+    /// Key of the last processed row.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<Text>,
+    /// Whether sinks truncate the table first, so that deleted rows do not remain in the target.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub replaces: bool,
+}
+
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_false(value: &bool) -> bool {
+    !value
+}
+
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_none(number: &u32) -> bool {
+    *number == 0
+}
+
+fn is_blank(text: &Text) -> bool {
+    text.is_empty()
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "what serde calls")]
+fn is_zero(number: &u64) -> bool {
+    *number == 0
+}
+
+/// A row's position in the initial snapshot; see [`PostgresSnapshotState`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SnapshotRowOffset {
+    pub(crate) table: u32,
+    pub(crate) page: u32,
+    pub(crate) row: u16,
+    pub(crate) filenode: u32,
+    pub(crate) read_id: u32,
+}
+
+/// The part of a position that changes with every message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum PgCdcOffset {
+    /// After a row of the initial snapshot.
+    Snapshot(SnapshotRowOffset),
+    /// After a message of the stream.
+    Stream(Lsn, u64),
+}
+
+impl PostgresCdcPosition {
+    /// Returns a position that restarts CDC with a new slot and snapshot, regardless of any gap.
+    #[must_use]
+    pub fn begin_anew(mut self) -> Self {
+        self.anew = true;
+        self
+    }
+
+    /// Returns the timeline of this position.
+    pub(crate) fn timeline(&self) -> u32 {
+        self.promoted_to.unwrap_or(self.slot.timeline)
+    }
+
+    /// Returns this position with a different offset.
+    pub(crate) fn with_offset(&self, offset: PgCdcOffset) -> Self {
+        let mut position = self.clone();
+        match offset {
+            PgCdcOffset::Snapshot(row) => {
+                position.copy = Some(PostgresSnapshotState {
+                    table: row.table,
+                    page: row.page,
+                    row: row.row,
+                    file: row.filenode,
+                    reading: row.read_id,
+                    ..position.copy.unwrap_or_default()
+                });
+            }
+            PgCdcOffset::Stream(lsn, done) => {
+                position.copy = None;
+                (position.lsn, position.done) = (lsn, done);
+            }
+        }
+        position
+    }
+
+    /// Returns this position with more tables queued for an incremental snapshot.
+    pub(crate) fn with_pending(&self, tables: &PendingSnapshotTables) -> Self {
+        let mut pending = pending::decode(&self.waiting);
+        pending::add(&mut pending, tables);
+        Self {
+            waiting: pending::encode(&pending),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn offset(&self) -> PgCdcOffset {
+        match &self.copy {
+            Some(copy) => PgCdcOffset::Snapshot(copy.row_offset()),
+            None => PgCdcOffset::Stream(self.lsn, self.done),
+        }
+    }
+}
+
+impl PostgresSnapshotState {
+    pub(crate) fn row_offset(&self) -> SnapshotRowOffset {
+        SnapshotRowOffset {
+            table: self.table,
+            page: self.page,
+            row: self.row,
+            filenode: self.file,
+            read_id: self.reading,
+        }
+    }
+}
+
+impl TypedPosition for PostgresCdcPosition {
+    const VERSION: u16 = 1;
+
+    fn covers(&self, other: &Self) -> bool {
+        let has_moved = match (self.offset(), other.offset()) {
+            // A row that followed a position in one read may precede it in the next.
+            (PgCdcOffset::Snapshot(a), PgCdcOffset::Snapshot(b)) => {
+                a.table == b.table && (a.filenode, a.read_id) != (b.filenode, b.read_id)
+            }
+            _ => false,
+        };
+        // Positions of different slots are not comparable, even if their LSNs look alike.
+        self.slot == other.slot && !has_moved && self.offset() >= other.offset()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::Position;
+
+    use super::*;
+
+    fn position_at(since: u64, offset: PgCdcOffset) -> PostgresCdcPosition {
+        let position = PostgresCdcPosition {
+            slot: Arc::new(PostgresSlot {
+                system: "7412345678901234567".into(),
+                timeline: 1,
+                slot: "hermod".into(),
+                since: Lsn(since),
+            }),
+            lsn: Lsn(since),
+            ..PostgresCdcPosition::default()
+        };
+        position.with_offset(offset)
+    }
+
+    #[test]
+    fn case_pg3_commit_end_and_next_commit_are_distinct_positions() {
+        // One transaction ends at LSN 200, and the next one commits at LSN 200.
+        let after_first = position_at(1, PgCdcOffset::Stream(Lsn(200), 0));
+        let first_of_second = position_at(1, PgCdcOffset::Stream(Lsn(200), 1));
+        assert!(first_of_second.covers(&after_first));
+        assert!(!after_first.covers(&first_of_second));
+    }
+
+    #[test]
+    fn case_pg14_positions_of_different_slots_are_incomparable() {
+        let old = position_at(1, PgCdcOffset::Stream(Lsn(100), 0));
+        let new = position_at(40, PgCdcOffset::Stream(Lsn(40), 0));
+        assert!(!old.covers(&new) && !new.covers(&old));
+    }
+
+    fn row_at(table: u32, page: u32, row: u16) -> SnapshotRowOffset {
+        SnapshotRowOffset {
+            table,
+            page,
+            row,
+            filenode: 7,
+            read_id: 1,
+        }
+    }
+
+    #[test]
+    fn snapshot_precedes_stream() {
+        let in_snapshot = position_at(1, PgCdcOffset::Snapshot(row_at(16_400, 3, 7)));
+        assert!(in_snapshot.covers(&position_at(1, PgCdcOffset::Snapshot(row_at(16_400, 3, 6)))));
+        assert!(!in_snapshot.covers(&position_at(1, PgCdcOffset::Snapshot(row_at(16_401, 0, 0)))));
+        assert!(position_at(1, PgCdcOffset::Stream(Lsn(1), 0)).covers(&in_snapshot));
+    }
+
+    #[test]
+    fn snapshot_position_does_not_cover_rows_that_may_have_moved() {
+        let in_snapshot = position_at(1, PgCdcOffset::Snapshot(row_at(16_400, 3, 7)));
+        let earlier = row_at(16_400, 1, 1);
+        for other in [
+            SnapshotRowOffset {
+                filenode: 8,
+                ..earlier
+            },
+            SnapshotRowOffset {
+                read_id: 2,
+                ..earlier
+            },
+        ] {
+            assert!(!in_snapshot.covers(&position_at(1, PgCdcOffset::Snapshot(other))));
+        }
+        // An earlier table is complete.
+        let other = SnapshotRowOffset {
+            table: 16_399,
+            read_id: 2,
+            ..earlier
+        };
+        assert!(in_snapshot.covers(&position_at(1, PgCdcOffset::Snapshot(other))));
+    }
+
+    #[test]
+    fn position_round_trips_and_stays_small() {
+        let mut in_snapshot = position_at(1, PgCdcOffset::Snapshot(row_at(16_400, 3, 7)));
+        in_snapshot.copy.as_mut().unwrap().seen = "750:760:751,755".into();
+        let position = Position::encode(1, &in_snapshot);
+        assert_eq!(
+            position.decode::<PostgresCdcPosition>().unwrap(),
+            in_snapshot
+        );
+        assert!(position.to_bytes().len() < 400, "{}", position.text());
+    }
+}

@@ -1,0 +1,111 @@
+//! The queue of tables awaiting an incremental snapshot, encoded compactly so that thousands fit
+//! into a position.
+//!
+//! OIDs are sorted, delta-encoded and run-length-encoded: `16400 6*4999` is 5,000 consecutively
+//! created tables. Tables listed after a `!` are truncated in the target first.
+
+use std::{collections::BTreeMap, fmt::Write as _};
+
+use hermod_sdk::Text;
+
+/// Maximum encoded size. A whole position is limited to 64 KiB.
+pub(crate) const BYTES_MAX: usize = 40 << 10;
+
+/// Maps table OIDs to whether the table is truncated first.
+pub(crate) type PendingSnapshotTables = BTreeMap<u32, bool>;
+
+/// Adds tables. A table that is flagged for truncation stays flagged.
+pub(crate) fn add(all: &mut PendingSnapshotTables, more: &PendingSnapshotTables) {
+    for (table, replaces) in more {
+        *all.entry(*table).or_default() |= *replaces;
+    }
+}
+
+pub(crate) fn encode(tables: &PendingSnapshotTables) -> Text {
+    let encode_group = |flag: bool| {
+        let all = tables
+            .iter()
+            .filter(move |(_, replaces)| **replaces == flag);
+        encode_oids(all.map(|(table, _)| *table))
+    };
+    let (mut text, replacing) = (encode_group(false), encode_group(true));
+    if !replacing.is_empty() {
+        text.push('!');
+        text.push_str(&replacing);
+    }
+    text.into()
+}
+
+fn encode_oids(tables: impl Iterator<Item = u32>) -> String {
+    let (mut text, mut last) = (String::new(), 0);
+    let mut runs: Vec<(u32, u32)> = Vec::new();
+    for table in tables {
+        let delta = table - last;
+        last = table;
+        match runs.last_mut() {
+            Some((same, count)) if *same == delta => *count += 1,
+            _ => runs.push((delta, 1)),
+        }
+    }
+    for (delta, count) in runs {
+        let space = if text.is_empty() { "" } else { " " };
+        // Writing to a `String` cannot fail.
+        write!(text, "{space}{delta}").ok();
+        if count > 1 {
+            write!(text, "*{count}").ok();
+        }
+    }
+    text
+}
+
+pub(crate) fn decode(text: &str) -> PendingSnapshotTables {
+    let (plain, replacing) = text.split_once('!').unwrap_or((text, ""));
+    let plain = decode_oids(plain).map(|table| (table, false));
+    plain
+        .chain(decode_oids(replacing).map(|table| (table, true)))
+        .collect()
+}
+
+fn decode_oids(text: &str) -> impl Iterator<Item = u32> {
+    let runs = text.split(' ').filter_map(|run| {
+        let (delta, count) = run.split_once('*').unwrap_or((run, "1"));
+        Some((delta.parse::<u32>().ok()?, count.parse::<usize>().ok()?))
+    });
+    let deltas = runs.flat_map(|(delta, count)| std::iter::repeat_n(delta, count));
+    // Stop when the OID overflows.
+    deltas.scan(0_u32, |last, delta| {
+        *last = last.checked_add(delta.max(1))?;
+        Some(*last)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn thousands_of_tables_round_trip_compactly() {
+        let sequential: PendingSnapshotTables = (0..5000).map(|n| (16_400 + 6 * n, true)).collect();
+        assert_eq!(&*encode(&sequential), "!16400 6*4999");
+        // OIDs scattered across the whole range.
+        let scattered: PendingSnapshotTables = (0..5000_u32)
+            .map(|n| (n.wrapping_mul(2_654_435_761).max(1), n % 2 == 0))
+            .collect();
+        for tables in [
+            sequential,
+            scattered,
+            PendingSnapshotTables::new(),
+            PendingSnapshotTables::from([(7, false)]),
+        ] {
+            let text = encode(&tables);
+            assert!(text.len() < BYTES_MAX, "{}", text.len());
+            assert_eq!(decode(&text), tables);
+        }
+    }
+
+    #[test]
+    fn decoding_corrupt_text_stops_at_overflow() {
+        assert_eq!(decode("4294967295 1*4000000000").len(), 1);
+        assert!(decode("0*x y").is_empty());
+    }
+}

@@ -1,0 +1,556 @@
+//! Manages the publication, which selects the tables whose changes the server sends.
+
+mod admission;
+pub(crate) mod guard;
+pub(crate) mod metadata;
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+use super::{
+    catalog::{PgCatalog, identity},
+    client::connection::PgTextRow,
+    position::lsn::Lsn,
+};
+use crate::{
+    quote::{PgNameError, PgTableName, literal, name, table},
+    source::error::gap,
+};
+use metadata::{AddedTable, MANAGED_PREFIX, PublicationMetadata};
+
+pub(crate) use admission::evict;
+
+/// Schema of unqualified table names.
+const DEFAULT_SCHEMA: &str = "public";
+
+/// Advisory lock key that serializes publication changes: `hermod` in ASCII.
+const ADVISORY_LOCK_KEY: u64 = 0x6865_726d_6f64;
+
+/// I11: how long a publication change waits for a table lock. It holds locks on other tables
+/// meanwhile, so it must give up before the server's deadlock detection aborts one of the
+/// application's transactions.
+const LOCK_TIMEOUT: &str = "200ms";
+
+/// A table found in the catalog.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct PgCatalogTable {
+    pub(crate) schema: String,
+    pub(crate) name: String,
+    pub(crate) id: u32,
+    /// OID of its partition root, or its own OID.
+    pub(crate) root: u32,
+}
+
+/// The publication that a source requires.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PublicationSpec<'a> {
+    pub(crate) publication: &'a str,
+    pub(crate) slot: &'a str,
+    /// The configured table names. If empty, all tables in the publication are captured.
+    pub(crate) tables: &'a [String],
+    /// The LSN from which changes are needed, if CDC has already started.
+    pub(crate) since: Option<Lsn>,
+}
+
+/// The state of the publication after [`ensure`].
+#[derive(Debug, Default)]
+pub(crate) struct PublicationState {
+    /// Whether Hermod created it.
+    pub(crate) is_managed: bool,
+    /// Tables that were added later and still need a backfill. They stay in the comment until
+    /// [`settle`].
+    pub(crate) backfills: Vec<AddedTable>,
+    /// Configured tables that are excluded because of their replica identity.
+    pub(crate) excluded: Vec<u32>,
+    /// Describes which tables are not captured, and why.
+    pub(crate) warning: Option<String>,
+}
+
+/// Resolves the configured table names.
+pub(crate) async fn resolve_tables(
+    catalog: &mut PgCatalog,
+    tables: &[String],
+) -> Result<Vec<PgCatalogTable>, ConnectorError> {
+    let (mut resolved, mut missing) = (Vec::new(), Vec::new());
+    for text in tables {
+        let config_error =
+            |error: PgNameError| ConnectorError::new(ErrorKind::Auth, error.to_string());
+        let parsed: PgTableName = text.parse().map_err(config_error)?;
+        let schema = literal(parsed.schema.as_deref().unwrap_or(DEFAULT_SCHEMA));
+        let condition = match &*parsed.table {
+            // Partitions are published through their parent.
+            "*" => "NOT c.relispartition".to_owned(),
+            table => format!("c.relname = {}", literal(table)),
+        };
+        let rows = catalog
+            .query(&format!(
+                "SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) \
+                 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+                 WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p' AND n.nspname = {schema} AND {condition}"
+            ))
+            .await?;
+        if rows.is_empty() {
+            missing.push(format!("`{text}`"));
+        }
+        resolved.extend(rows.into_iter().filter_map(parse_table));
+    }
+    if !missing.is_empty() {
+        let missing = missing.join(", ");
+        let message = format!("cannot capture {missing}: no such table, or not a logged table");
+        return Err(ConnectorError::new(ErrorKind::Auth, message));
+    }
+    resolved.sort();
+    resolved.dedup();
+    Ok(resolved)
+}
+
+/// Adds the tables that inherit from the given ones, as `CREATE PUBLICATION … FOR TABLE` does.
+pub(crate) async fn with_children(
+    catalog: &mut PgCatalog,
+    tables: &[PgCatalogTable],
+) -> Result<Vec<PgCatalogTable>, ConnectorError> {
+    let ids: Vec<_> = tables.iter().map(|found| found.id.to_string()).collect();
+    let rows = catalog
+        .query(&format!(
+            "WITH RECURSIVE tree (id) AS (SELECT unnest('{{{}}}'::oid[]) UNION SELECT c.oid FROM tree \
+             JOIN pg_inherits h ON h.inhparent = tree.id JOIN pg_class c ON c.oid = h.inhrelid AND NOT c.relispartition) \
+             SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) FROM tree \
+             JOIN pg_class c ON c.oid = tree.id JOIN pg_namespace n ON n.oid = c.relnamespace \
+             WHERE c.relkind IN ('r', 'p') AND c.relpersistence = 'p'",
+            ids.join(",")
+        ))
+        .await?;
+    let mut all: Vec<_> = rows.into_iter().filter_map(parse_table).collect();
+    all.sort();
+    Ok(all)
+}
+
+fn parse_table(row: PgTextRow) -> Option<PgCatalogTable> {
+    let [schema, name, id, root] = row.try_into().ok()?;
+    Some(PgCatalogTable {
+        schema: schema?,
+        name: name?,
+        id: id?.parse().ok()?,
+        root: root?.parse().ok()?,
+    })
+}
+
+/// Creates the publication, or updates it to contain exactly the configured tables.
+pub(crate) async fn ensure(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+) -> Result<PublicationState, ConnectorError> {
+    loop {
+        // Another source may change it concurrently. Each change is atomic, so retry.
+        if let Some(state) = try_ensure(catalog, spec).await? {
+            return Ok(state);
+        }
+    }
+}
+
+/// Returns `None` if the publication was changed concurrently.
+async fn try_ensure(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+) -> Result<Option<PublicationState>, ConnectorError> {
+    let Some(comment) = comment(catalog, spec.publication).await? else {
+        let is_created = create(catalog, spec).await?;
+        return Ok(is_created.then(|| PublicationState {
+            is_managed: true,
+            ..PublicationState::default()
+        }));
+    };
+    let Some(metadata) = PublicationMetadata::parse(&comment) else {
+        check_unmanaged(catalog, spec).await?;
+        return Ok(Some(PublicationState::default()));
+    };
+    // Evict first, so that the application's writes are unblocked even if the source then fails to
+    // start.
+    if evict(catalog, spec.publication).await? {
+        return Ok(None);
+    }
+    update(catalog, spec, &comment, metadata).await
+}
+
+/// The difference between a publication's tables and the configured ones.
+#[derive(Default)]
+struct PublicationDiff {
+    kept: Vec<PgCatalogTable>,
+    missing: Vec<PgCatalogTable>,
+    extra: Vec<PgCatalogTable>,
+}
+
+impl PublicationDiff {
+    async fn compute(
+        catalog: &mut PgCatalog,
+        spec: &PublicationSpec<'_>,
+        is_managed: bool,
+    ) -> Result<Self, ConnectorError> {
+        if spec.tables.is_empty() {
+            return Ok(Self::default());
+        }
+        let named = resolve_tables(catalog, spec.tables).await?;
+        let desired = with_children(catalog, &named).await?;
+        let published = members(catalog, spec.publication, is_managed).await?;
+        let has = |all: &[PgCatalogTable], candidate: &PgCatalogTable| {
+            let mut all = all.iter();
+            all.any(|other| {
+                other.id == candidate.id || other.id == candidate.root || other.root == candidate.id
+            })
+        };
+        // The owner of an unmanaged publication may omit child tables.
+        let required = if is_managed { &desired } else { &named };
+        let missing = required
+            .iter()
+            .filter(|candidate| !has(&published, candidate));
+        let missing = missing.cloned().collect();
+        let (kept, extra) = published
+            .into_iter()
+            .partition(|candidate| has(&desired, candidate));
+        Ok(Self {
+            kept,
+            missing,
+            extra,
+        })
+    }
+
+    fn statements(&self, publication: &str) -> Vec<String> {
+        let changes = [("ADD", &self.missing), ("DROP", &self.extra)].into_iter();
+        let changes = changes.filter(|(_, tables)| !tables.is_empty());
+        let alter = format!("ALTER PUBLICATION {}", name(publication));
+        let statements =
+            changes.map(|(verb, tables)| format!("{alter} {verb} TABLE {}", table_list(tables)));
+        statements.collect()
+    }
+}
+
+/// Checks a publication that Hermod did not create. Its tables are published whether or not Hermod
+/// runs, so their identity problems block only the first start.
+async fn check_unmanaged(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+) -> Result<(), ConnectorError> {
+    let diff = PublicationDiff::compute(catalog, spec, false).await?;
+    // Do not suggest adding a table if publishing it would break its writes.
+    let missing = ids(&diff.missing);
+    let assessment = identity::assess(catalog, spec.publication, &missing).await?;
+    let mut problems = assessment.problems;
+    if spec.since.is_none() {
+        problems.extend(identity::audit(catalog, spec.publication).await?);
+    }
+    if !problems.is_empty() {
+        return Err(identity::startup_error(&problems));
+    }
+    let statements = diff.statements(spec.publication);
+    if statements.is_empty() {
+        return Ok(());
+    }
+    Err(mismatch_error(spec, "Hermod did not create", &statements))
+}
+
+/// Brings a managed publication in line with the configured tables. Returns `None` if it was
+/// changed concurrently.
+async fn update(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+    comment: &str,
+    mut metadata: PublicationMetadata,
+) -> Result<Option<PublicationState>, ConnectorError> {
+    let mut diff = PublicationDiff::compute(catalog, spec, true).await?;
+    for found in diff.kept.iter().chain(&diff.missing) {
+        // The sinks still hold the predecessor's rows under this name, just as for a table that was
+        // excluded for a while.
+        if metadata.is_successor(&table(&found.schema, &found.name), found.id) {
+            metadata.exclude_table(found.id);
+        }
+    }
+    let problems = admission::admit(catalog, spec, &metadata, &mut diff.missing).await?;
+    let mut statements = diff.statements(spec.publication);
+    let PublicationDiff {
+        kept,
+        missing,
+        extra,
+    } = &diff;
+    let is_shared = metadata.slots.iter().any(|slot| slot != spec.slot);
+    if is_shared && !extra.is_empty() {
+        return Err(mismatch_error(
+            spec,
+            "other workflows also use",
+            &statements,
+        ));
+    }
+    if !spec.tables.is_empty() {
+        metadata.record_names(names(kept).chain(names(missing)));
+    }
+    if !metadata.slots.iter().any(|slot| slot == spec.slot) {
+        metadata.slots.push(spec.slot.to_owned());
+    }
+    admission::record_backfills(catalog, spec, &mut metadata, (kept, missing)).await?;
+    for found in extra {
+        metadata.exclude_table(found.id);
+    }
+    if spec.since.is_none() {
+        // The initial snapshot covers them all.
+        metadata.confirm(spec.slot);
+    }
+    if metadata.to_comment() != comment || !statements.is_empty() {
+        statements.push(comment_statement(spec.publication, &metadata));
+        wait_for_vacuum(catalog, [ids(missing), ids(extra)].concat()).await?;
+        let comments = (Some(comment), Some(metadata.to_comment()));
+        if !compare_and_alter(catalog, spec.publication, comments, &statements).await? {
+            return Ok(None);
+        }
+    }
+    let published = kept.iter().chain(missing);
+    let incomplete = published.filter(|found| metadata.excluded.contains(&found.id));
+    let incomplete: Vec<_> = incomplete.map(|it| table(&it.schema, &it.name)).collect();
+    Ok(Some(PublicationState {
+        is_managed: true,
+        backfills: metadata.backfills_for(spec.slot),
+        excluded: problems.iter().map(|problem| problem.member).collect(),
+        warning: admission::warning(&problems, &incomplete),
+    }))
+}
+
+pub(crate) fn ids(tables: &[PgCatalogTable]) -> Vec<u32> {
+    tables.iter().map(|found| found.id).collect()
+}
+
+fn names(tables: &[PgCatalogTable]) -> impl Iterator<Item = (String, u32)> {
+    let tables = tables.iter();
+    tables.map(|found| (table(&found.schema, &found.name), found.id))
+}
+
+/// Makes autovacuum release its locks on the tables, which it does only for a session that has
+/// waited longer than [`LOCK_TIMEOUT`]. Waits for one table at a time, so that no other lock is
+/// held meanwhile.
+async fn wait_for_vacuum(catalog: &mut PgCatalog, tables: Vec<u32>) -> Result<(), ConnectorError> {
+    let ids: Vec<_> = tables.into_iter().map(|id| id.to_string()).collect();
+    let busy = catalog
+        .query(&format!(
+            "SELECT relation::regclass FROM pg_locks WHERE granted AND mode = 'ShareUpdateExclusiveLock' \
+             AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relation = ANY ('{{{}}}'::oid[])",
+            ids.join(",")
+        ))
+        .await?;
+    for table in busy.into_iter().flatten().flatten() {
+        let lock = format!(
+            "SET LOCAL lock_timeout = '2s'; LOCK TABLE ONLY {table} IN SHARE UPDATE EXCLUSIVE MODE"
+        );
+        // If the table stays locked, the subsequent change reports the error.
+        catalog.query(&lock).await.ok();
+    }
+    Ok(())
+}
+
+/// Atomically runs statements that change a publication, provided its comment is still `from`.
+/// Returns false if the comment has changed since the statements were built.
+async fn compare_and_alter(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    (from, to): (Option<&str>, Option<String>),
+    statements: &[String],
+) -> Result<bool, ConnectorError> {
+    let query = comment_query(publication);
+    let from = from.map_or("NULL".to_owned(), literal);
+    let body = format!(
+        "BEGIN PERFORM pg_advisory_xact_lock({ADVISORY_LOCK_KEY}); SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; \
+         IF ({query}) IS NOT DISTINCT FROM {from} THEN {}; END IF; EXCEPTION WHEN lock_not_available THEN \
+         RAISE lock_not_available USING MESSAGE = 'the publication cannot be changed while DDL or VACUUM locks one of its tables', \
+         HINT = 'Hermod does not queue for the lock, and tries again'; END",
+        statements.join("; ")
+    );
+    // Statements sent in one query run in one transaction.
+    let sql = format!("DO {}; {query}", literal(&body));
+    let mut found = catalog.query(&sql).await?.into_iter().flatten().flatten();
+    Ok(found.next() == to)
+}
+
+/// Returns the query for a publication's comment.
+fn comment_query(publication: &str) -> String {
+    format!(
+        "SELECT coalesce(obj_description(oid, 'pg_publication'), '') FROM pg_publication WHERE pubname = {}",
+        literal(publication)
+    )
+}
+
+/// Creates the publication for a source that is starting for the first time; for a resuming source
+/// it would be too late. Returns false if another session has created it concurrently.
+async fn create(
+    catalog: &mut PgCatalog,
+    spec: &PublicationSpec<'_>,
+) -> Result<bool, ConnectorError> {
+    let publication = spec.publication;
+    if let Some(since) = spec.since {
+        return Err(gap(format!(
+            "the publication `{publication}` does not exist: it was dropped, or the source \
+             previously used a different one; changes since `{since}` are missing, because a new \
+             publication cannot provide them"
+        )));
+    }
+    if spec.tables.is_empty() {
+        let message = format!(
+            "the publication `{publication}` does not exist; list the tables in `tables` to \
+             have Hermod create it"
+        );
+        return Err(ConnectorError::new(ErrorKind::Auth, message));
+    }
+    let named = resolve_tables(catalog, spec.tables).await?;
+    let desired = with_children(catalog, &named).await?;
+    // I11: create nothing if that would break UPDATE and DELETE on any table.
+    let assessment = identity::assess(catalog, publication, &ids(&desired)).await?;
+    if !assessment.problems.is_empty() {
+        return Err(identity::startup_error(&assessment.problems));
+    }
+    let mut metadata = PublicationMetadata {
+        slots: vec![spec.slot.to_owned()],
+        ..PublicationMetadata::default()
+    };
+    metadata.record_names(names(&desired));
+    // Publish partitions under the root's name, which the snapshot also uses. I11: list tables
+    // explicitly, because `FOR TABLES IN SCHEMA` would add future tables unchecked.
+    let generated = if assessment.needs_generated {
+        ", publish_generated_columns = stored"
+    } else {
+        ""
+    };
+    let create_sql = format!(
+        "CREATE PUBLICATION {} FOR TABLE {} WITH (publish_via_partition_root = true{generated})",
+        name(publication),
+        table_list(&desired)
+    );
+    wait_for_vacuum(catalog, ids(&desired)).await?;
+    let statements = [create_sql, comment_statement(publication, &metadata)];
+    compare_and_alter(
+        catalog,
+        publication,
+        (None, Some(metadata.to_comment())),
+        &statements,
+    )
+    .await
+}
+
+/// Returns a publication's comment, or `None` if the publication does not exist.
+pub(crate) async fn comment(
+    catalog: &mut PgCatalog,
+    publication: &str,
+) -> Result<Option<String>, ConnectorError> {
+    let rows = catalog.query(&comment_query(publication)).await?;
+    Ok(rows.into_iter().flatten().flatten().next())
+}
+
+/// Lists a publication's tables: its explicit members if it is managed, otherwise all tables that
+/// it covers.
+async fn members(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    is_managed: bool,
+) -> Result<Vec<PgCatalogTable>, ConnectorError> {
+    let quoted = literal(publication);
+    let from = if is_managed {
+        format!(
+            "pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid AND p.pubname = {quoted} \
+             JOIN pg_class c ON c.oid = r.prrelid JOIN pg_namespace n ON n.oid = c.relnamespace"
+        )
+    } else {
+        format!(
+            "pg_publication_tables t JOIN pg_namespace n ON n.nspname = t.schemaname AND t.pubname = {quoted} \
+             JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = t.tablename"
+        )
+    };
+    let sql = format!(
+        "SELECT n.nspname, c.relname, c.oid, coalesce(pg_partition_root(c.oid)::oid, c.oid) FROM {from}"
+    );
+    let rows = catalog.query(&sql).await?;
+    Ok(rows.into_iter().filter_map(parse_table).collect())
+}
+
+fn mismatch_error(
+    spec: &PublicationSpec<'_>,
+    reason: &str,
+    statements: &[String],
+) -> ConnectorError {
+    let publication = spec.publication;
+    let message = format!(
+        "the publication `{publication}`, which {reason}, does not match `tables`; leave \
+         `tables` empty to capture the publication as it is"
+    );
+    ConnectorError::new(ErrorKind::Auth, message).with_mend(statements.join("; "))
+}
+
+/// Records that a slot's stored position includes all tables that were added later.
+pub(crate) async fn confirm_backfills(
+    catalog: &mut PgCatalog,
+    publication: &str,
+    slot: &str,
+) -> Result<(), ConnectorError> {
+    while let Some(comment) = comment(catalog, publication).await? {
+        let Some(mut metadata) = PublicationMetadata::parse(&comment) else {
+            return Ok(());
+        };
+        metadata.confirm(slot);
+        let comments = (Some(&*comment), Some(metadata.to_comment()));
+        if compare_and_alter(
+            catalog,
+            publication,
+            comments,
+            &[comment_statement(publication, &metadata)],
+        )
+        .await?
+        {
+            return Ok(());
+        }
+    }
+    Ok(())
+}
+
+fn table_list(tables: &[PgCatalogTable]) -> String {
+    let only = |found: &PgCatalogTable| format!("ONLY {}", table(&found.schema, &found.name));
+    let quoted = tables.iter().map(only);
+    quoted.collect::<Vec<_>>().join(", ")
+}
+
+fn comment_statement(publication: &str, metadata: &PublicationMetadata) -> String {
+    let (publication, text) = (name(publication), literal(&metadata.to_comment()));
+    format!("COMMENT ON PUBLICATION {publication} IS {text}")
+}
+
+/// Drops every publication that Hermod created for a slot and that no other slot uses, regardless
+/// of its name: a source may have used several over time.
+pub(crate) async fn remove(catalog: &mut PgCatalog, slot: &str) -> Result<(), ConnectorError> {
+    while !try_remove(catalog, slot).await? {}
+    Ok(())
+}
+
+/// Returns false if a publication was changed concurrently.
+async fn try_remove(catalog: &mut PgCatalog, slot: &str) -> Result<bool, ConnectorError> {
+    let rows = catalog
+        .query(&format!(
+            "SELECT pubname, obj_description(oid, 'pg_publication') FROM pg_publication \
+             WHERE starts_with(obj_description(oid, 'pg_publication'), '{MANAGED_PREFIX}')"
+        ))
+        .await?;
+    let mut is_done = true;
+    for row in rows {
+        let Ok([Some(publication), Some(comment)]) = <[_; 2]>::try_from(row) else {
+            continue;
+        };
+        let Some(mut metadata) = PublicationMetadata::parse(&comment)
+            .filter(|metadata| metadata.slots.iter().any(|other_slot| other_slot == slot))
+        else {
+            continue;
+        };
+        metadata.slots.retain(|other| other != slot);
+        let (statement, new_comment) = if metadata.slots.is_empty() {
+            let drop = format!("DROP PUBLICATION {}", name(&publication));
+            (drop, None)
+        } else {
+            (
+                comment_statement(&publication, &metadata),
+                Some(metadata.to_comment()),
+            )
+        };
+        let comments = (Some(&*comment), new_comment);
+        is_done &= compare_and_alter(catalog, &publication, comments, &[statement]).await?;
+    }
+    Ok(is_done)
+}

@@ -1,0 +1,453 @@
+//! Preflight checks and table discovery before CDC starts, and cleanup afterward.
+
+use std::collections::HashMap;
+
+use hermod_sdk::{
+    Column, ConnectorError, Dataset, ErrorKind, FindingSeverity, Message, Operation,
+    PreflightFinding, RowSchema, SourceContext, Text,
+};
+
+use super::{
+    PostgresCdcConfig,
+    catalog::{
+        PgCatalog, identity,
+        tables::{find_by_oid, load_projection},
+    },
+    client::{auth::PgSessionMode, connect::PgCdcEndpoint, connection::PgTextRow},
+    codec::{
+        copy_row::PgCopyRow,
+        encoder::{FetchedValues, RowChangeContext as Row, RowMessageEncoder},
+        relation::PgStreamColumn,
+    },
+    publication::{self, PgCatalogTable, metadata::PublicationMetadata},
+    stream::slot_monitor,
+};
+use crate::quote::{PgTableName, literal, name, table};
+
+/// Queries the WAL level, free slots, free WAL senders, replication privilege, current user and WAL
+/// retention limit.
+const SERVER_QUERY: &str = "SELECT current_setting('wal_level'), \
+    current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots), \
+    current_setting('max_wal_senders')::int - (SELECT count(*) FROM pg_stat_replication), \
+    (SELECT rolreplication OR rolsuper FROM pg_roles WHERE rolname = current_user) OR EXISTS \
+    (SELECT 1 FROM pg_roles WHERE rolname = 'rds_replication' AND pg_has_role(oid, 'member')), \
+    current_user, current_setting('max_slot_wal_keep_size', true)";
+
+/// Queries whether a publication exists, and the database name if the user may not create one in
+/// it.
+const PUBLICATION_QUERY: &str = "SELECT EXISTS (SELECT 1 FROM pg_publication WHERE pubname = $), \
+    CASE WHEN NOT has_database_privilege(current_database(), 'CREATE') THEN current_database() END";
+
+/// Checks all prerequisites of CDC and returns every problem found.
+pub(crate) async fn inspect(
+    config: &PostgresCdcConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let mut catalog = catalog(config)?;
+    let mut findings = Vec::new();
+    let server = catalog.query(SERVER_QUERY).await?.into_iter().next();
+    let user = server
+        .and_then(|row| check_server(row, &mut findings))
+        .unwrap_or_default();
+    let mut tables = Vec::new();
+    if !config.tables.is_empty() {
+        for named in config.tables.chunks(1) {
+            match publication::resolve_tables(&mut catalog, named).await {
+                Ok(found) => tables.extend(found),
+                // Report each missing table along with the other findings.
+                Err(error) if error.kind() == ErrorKind::Auth => {
+                    findings.push(PreflightFinding::new(
+                        FindingSeverity::Fault,
+                        error.to_string(),
+                    ));
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        tables.sort();
+        tables.dedup();
+        let mut not_owned = Vec::new();
+        for found in &tables {
+            if !check_table(&mut catalog, found, &user, &mut findings).await? {
+                not_owned.push(table(&found.schema, &found.name));
+            }
+        }
+        findings.extend(check_publication(&mut catalog, config, &user, &not_owned).await?);
+    }
+    findings.extend(check_identities(&mut catalog, config, &tables).await?);
+    Ok(findings)
+}
+
+/// I11: finds the tables whose UPDATE and DELETE the publication would break, or already breaks.
+async fn check_identities(
+    catalog: &mut PgCatalog,
+    config: &PostgresCdcConfig,
+    tables: &[PgCatalogTable],
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let named = config.publication_name.as_deref().unwrap_or_default();
+    let comment = publication::comment(catalog, named).await?;
+    let mut problems = identity::audit(catalog, named).await?;
+    // An unmanaged publication includes child tables only if its owner added them.
+    let tables = match comment {
+        Some(comment) if PublicationMetadata::parse(&comment).is_none() => tables.to_vec(),
+        _ => publication::with_children(catalog, tables).await?,
+    };
+    let ids = publication::ids(&tables);
+    for problem in identity::assess(catalog, named, &ids).await?.problems {
+        if !problems.iter().any(|known| known.text == problem.text) {
+            problems.push(problem);
+        }
+    }
+    let findings = problems.iter().map(|it| it.finding(FindingSeverity::Fault));
+    Ok(findings.collect())
+}
+
+/// Adds the remedies from the preflight checks, as listed by the connection test, to an error that
+/// needs user action.
+pub(crate) async fn with_remedies(
+    config: &PostgresCdcConfig,
+    error: ConnectorError,
+) -> ConnectorError {
+    if error.kind() != ErrorKind::Auth || error.mend().is_some() {
+        return error;
+    }
+    // If connecting fails, the original error is all there is to report.
+    let found = inspect(config).await.unwrap_or_default();
+    let faults = found
+        .iter()
+        .filter(|found| found.weight == FindingSeverity::Fault);
+    let remedies =
+        faults.filter_map(|found| Some(format!("{}: {}", found.text, found.mend.as_ref()?)));
+    let remedies: Vec<_> = remedies.collect();
+    if remedies.is_empty() {
+        return error;
+    }
+    error.with_mend(remedies.join("; "))
+}
+
+/// Drops the slot and the publication. Idempotent, so it can be retried until it succeeds.
+pub(crate) async fn remove(
+    config: &PostgresCdcConfig,
+    cx: &SourceContext,
+) -> Result<(), ConnectorError> {
+    let replication = config.replication_task(cx)?;
+    let mut catalog = catalog(config)?;
+    slot_monitor::remove(&mut catalog, &replication.slot).await?;
+    publication::remove(&mut catalog, &replication.slot).await
+}
+
+/// Condition for tables that can be captured, where `c` is the `pg_class` row and `n` the
+/// `pg_namespace` row.
+const CAPTURABLE: &str = "c.relkind IN ('r', 'p') AND NOT c.relispartition AND c.relpersistence = 'p' \
+    AND n.nspname <> 'information_schema' AND NOT starts_with(n.nspname, 'pg_')";
+
+/// Lists the tables that can be captured, with their columns.
+pub(crate) async fn tables(config: &PostgresCdcConfig) -> Result<Vec<Dataset>, ConnectorError> {
+    let mut catalog = catalog(config)?;
+    let rows = catalog
+        .query(&format!(
+            "SELECT c.oid, n.nspname, c.relname, c.reltuples::bigint, \
+             EXISTS (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+             WHERE {CAPTURABLE} ORDER BY n.nspname, c.relname"
+        ))
+        .await?;
+    let mut columns = columns(&mut catalog).await?;
+    let found = |row: PgTextRow| {
+        let [id, schema, name, rows, has_key] = row.try_into().ok()?;
+        let mut dataset = Dataset::new("table", schema?, name?);
+        // `reltuples` is -1 if the table has never been analyzed.
+        dataset.rows = rows.and_then(|text| text.parse().ok());
+        dataset.shape = columns.remove(&id?).map(RowSchema::new);
+        if has_key? != "t" {
+            let text =
+                "the table has no primary key, so its rows cannot be identified in the target";
+            dataset
+                .findings
+                .push(PreflightFinding::new(FindingSeverity::Warning, text));
+        }
+        Some(dataset)
+    };
+    Ok(rows.into_iter().filter_map(found).collect())
+}
+
+/// Returns the captured columns by table OID. Uses one query for all tables, because there may be
+/// thousands.
+async fn columns(catalog: &mut PgCatalog) -> Result<HashMap<String, Vec<Column>>, ConnectorError> {
+    let rows = catalog
+        .query(&format!(
+            "SELECT c.oid, a.attname, a.atttypid, a.atttypmod, a.attnotnull, \
+             coalesce(a.attnum = ANY (i.indkey), false) \
+             FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+             JOIN pg_attribute a ON a.attrelid = c.oid \
+             LEFT JOIN pg_index i ON i.indrelid = c.oid AND i.indisprimary \
+             WHERE {CAPTURABLE} AND a.attnum > 0 AND NOT a.attisdropped AND a.attgenerated = '' \
+             ORDER BY c.oid, a.attnum"
+        ))
+        .await?;
+    // There are few distinct types, however many columns there are. Resolve each once, as a column
+    // of a synthetic table.
+    let (mut types, mut type_indexes) = (Vec::new(), HashMap::new());
+    let mut found = Vec::with_capacity(rows.len());
+    for row in rows {
+        let Ok(
+            [
+                Some(table),
+                Some(name),
+                Some(id),
+                Some(modifier),
+                required,
+                key,
+            ],
+        ) = <[_; 6]>::try_from(row)
+        else {
+            continue;
+        };
+        let (Ok(type_id), Ok(modifier)) = (id.parse(), modifier.parse()) else {
+            continue;
+        };
+        let type_index = *type_indexes.entry((type_id, modifier)).or_insert_with(|| {
+            types.push(PgStreamColumn {
+                name: String::new(),
+                type_id,
+                modifier,
+                is_identity: false,
+            });
+            types.len() - 1
+        });
+        let is_true = |flag: Option<String>| flag.as_deref() == Some("t");
+        found.push((table, name, type_index, is_true(required), is_true(key)));
+    }
+    let type_table = catalog.build_table(0, "", "", b'd', &types).await?;
+    let mut tables = HashMap::<_, Vec<Column>>::new();
+    for (table, name, type_index, is_required, is_key) in found {
+        let mut column = type_table.shape.columns()[type_index].clone();
+        column.name = name.into();
+        column.key = is_key;
+        column.nullable = !is_required;
+        tables.entry(table).or_default().push(column);
+    }
+    Ok(tables)
+}
+
+/// Reads sample rows of a table, encoded as CDC would emit them.
+pub(crate) async fn sample(
+    config: &PostgresCdcConfig,
+    dataset: &Dataset,
+    count: usize,
+) -> Result<Vec<Message>, ConnectorError> {
+    let mut catalog = catalog(config)?;
+    let table_name = PgTableName {
+        schema: Some(dataset.schema.to_string()),
+        table: dataset.name.to_string(),
+    };
+    let found = publication::resolve_tables(&mut catalog, &[table_name.to_string()]).await?;
+    let mut messages = Vec::new();
+    let Some(found) = found.first() else {
+        return Ok(messages);
+    };
+    let Some(published_table) = find_by_oid(&mut catalog, found.id).await? else {
+        return Ok(messages);
+    };
+    let projection = load_projection(&mut catalog, &published_table, None).await?;
+    let mut connection = PgCdcEndpoint::from_config(config)?
+        .connect(PgSessionMode::Sql)
+        .await?;
+    let (columns, qualified_name) = (
+        &projection.columns,
+        table(&published_table.schema, &published_table.name),
+    );
+    let copy = format!("COPY (SELECT {columns} FROM {qualified_name} LIMIT {count}) TO STDOUT");
+    connection.copy_out(&copy).await?;
+    let (mut copy_row, mut encoder) = (PgCopyRow::default(), RowMessageEncoder::default());
+    while let Some(row) = connection.next_copy_row().await? {
+        copy_row.parse_line(&row);
+        let context = Row {
+            table: &projection.table,
+            id_prefix: "sample",
+            number: messages.len() as u64 + 1,
+            time_ms: None,
+        };
+        let (tuple, no_fetched) = (copy_row.tuple(), FetchedValues::new());
+        messages.push(encoder.encode_row(context, Operation::Snapshot, tuple, None, &no_fetched));
+    }
+    Ok(messages)
+}
+
+fn catalog(config: &PostgresCdcConfig) -> Result<PgCatalog, ConnectorError> {
+    Ok(PgCatalog::new(
+        PgCdcEndpoint::from_config(config)?,
+        Text::new(),
+    ))
+}
+
+/// Adds findings about the server, and returns the user name.
+fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<String> {
+    let [level, slots, senders, can_replicate, user, wal_limit] = row.try_into().ok()?;
+    let user = user?;
+    let mut add = |weight, message: &str, remedy: String| {
+        findings.push(PreflightFinding::new(weight, message).with_mend(remedy));
+    };
+    if level? != "logical" {
+        let message = "`wal_level` must be `logical` for the WAL to include row changes; changing it requires \
+         a server restart";
+        add(
+            FindingSeverity::Fault,
+            message,
+            "ALTER SYSTEM SET wal_level = 'logical'".to_owned(),
+        );
+    }
+    for (left, setting) in [
+        (slots, "max_replication_slots"),
+        (senders, "max_wal_senders"),
+    ] {
+        if left?.parse::<i64>().ok()? <= 0 {
+            let message = format!(
+                "the `{setting}` limit has been reached; raising it requires a server restart"
+            );
+            add(
+                FindingSeverity::Fault,
+                &message,
+                format!("ALTER SYSTEM SET {setting} = '20'"),
+            );
+        }
+    }
+    if can_replicate? != "t" {
+        let message = format!("the user `{user}` lacks the REPLICATION attribute");
+        add(
+            FindingSeverity::Fault,
+            &message,
+            format!("ALTER ROLE {} REPLICATION", name(&user)),
+        );
+    }
+    if wal_limit.as_deref() == Some("-1") {
+        let message = "WAL retention is unlimited, so a stalled slot can fill the server's disk; set \
+         `max_slot_wal_keep_size` to limit it";
+        let remedy = "ALTER SYSTEM SET max_slot_wal_keep_size = '50GB'; SELECT pg_reload_conf()";
+        add(FindingSeverity::Warning, message, remedy.to_owned());
+    }
+    Some(user)
+}
+
+/// Adds findings about a table, other than its replica identity, and returns whether the user owns
+/// it.
+async fn check_table(
+    catalog: &mut PgCatalog,
+    found: &PgCatalogTable,
+    user: &str,
+    findings: &mut Vec<PreflightFinding>,
+) -> Result<bool, ConnectorError> {
+    let rows = catalog
+        .query(&format!(
+            "SELECT has_table_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE'), c.relkind = 'p' AND NOT EXISTS \
+             (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) \
+             FROM pg_class c WHERE c.oid = {}",
+            found.id
+        ))
+        .await?;
+    let Some(Ok(row)) = rows.into_iter().next().map(<[_; 3]>::try_from) else {
+        return Ok(true);
+    };
+    let [may_read, owns, has_keyless_partitions] = row.map(|it| it.as_deref() == Some("t"));
+    let table_name = table(&found.schema, &found.name);
+    if !may_read {
+        let message = format!("the user `{user}` lacks the SELECT privilege on {table_name}");
+        let grant = format!("GRANT SELECT ON {table_name} TO {}", name(user));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, message).with_mend(grant));
+    }
+    if has_keyless_partitions {
+        let message = format!(
+            "new partitions of {table_name} get no replica identity, since it has no usable primary key: set one in the transaction \
+             that creates each partition, or the table stops being captured"
+        );
+        let fix = format!("ALTER TABLE {table_name} ADD PRIMARY KEY (…)");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, message).with_mend(fix));
+    }
+    findings.extend(check_omissions(catalog, found).await?);
+    Ok(owns)
+}
+
+/// Warns about the parts of a table that the server does not send.
+async fn check_omissions(
+    catalog: &mut PgCatalog,
+    found: &PgCatalogTable,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let rows = catalog
+        .query(&format!(
+            "WITH RECURSIVE tree (id) AS (SELECT {id}::oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = id) \
+             SELECT (SELECT string_agg(c.oid::regclass::text, ', ') FROM tree JOIN pg_class c ON c.oid = id \
+             WHERE c.relpersistence = 'u'), (SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute \
+             WHERE attrelid = {id} AND attgenerated <> '' AND NOT attisdropped)",
+            id = found.id
+        ))
+        .await?;
+    let Some(Ok([unlogged, generated])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
+        return Ok(Vec::new());
+    };
+    let table_name = table(&found.schema, &found.name);
+    let unlogged = unlogged.map(|names| {
+        let message =
+            format!("changes in UNLOGGED parts of {table_name} are not captured: {names}");
+        PreflightFinding::new(FindingSeverity::Warning, message)
+            .with_mend("ALTER TABLE … SET LOGGED")
+    });
+    let generated = generated.map(|names| {
+        let message = format!(
+            "generated columns of {table_name} are not captured ({names}), except for stored \
+             ones in a publication with `publish_generated_columns = stored` (PostgreSQL 18)"
+        );
+        PreflightFinding::new(FindingSeverity::Warning, message)
+    });
+    Ok(unlogged.into_iter().chain(generated).collect())
+}
+
+/// Returns a finding if the publication does not exist and the user is not allowed to create it.
+async fn check_publication(
+    catalog: &mut PgCatalog,
+    config: &PostgresCdcConfig,
+    user: &str,
+    not_owned: &[String],
+) -> Result<Option<PreflightFinding>, ConnectorError> {
+    let named = literal(config.publication_name.as_deref().unwrap_or_default());
+    let row = catalog
+        .query(&PUBLICATION_QUERY.replace('$', &named))
+        .await?;
+    let Some(Ok([exists, database])) = row.into_iter().next().map(<[_; 2]>::try_from) else {
+        return Ok(None);
+    };
+    if exists.as_deref() == Some("t") {
+        return Ok(None);
+    }
+    let (message, remedy) = if !not_owned.is_empty() {
+        let tables = not_owned.join(", ");
+        let named = config.publication_name.as_deref().map(name);
+        let publication = named.unwrap_or_else(|| "hermod".to_owned());
+        let belong = if not_owned.len() == 1 {
+            "belongs"
+        } else {
+            "belong"
+        };
+        (
+            format!(
+                "{tables} {belong} to another role, which must create the publication; then set \
+                 `publication_name` to its name"
+            ),
+            format!("CREATE PUBLICATION {publication} FOR TABLE {tables}"),
+        )
+    } else if let Some(database) = database {
+        (
+            format!(
+                "the user `{user}` is not allowed to create a publication in the database `{database}`"
+            ),
+            format!(
+                "GRANT CREATE ON DATABASE {} TO {}",
+                name(&database),
+                name(user)
+            ),
+        )
+    } else {
+        return Ok(None);
+    };
+    Ok(Some(
+        PreflightFinding::new(FindingSeverity::Fault, message).with_mend(remedy),
+    ))
+}

@@ -1,0 +1,386 @@
+//! The replication slot: lookup, creation, and validation against the stored position.
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+
+use super::{
+    client::connection::{LONG_READ_TIMEOUT, PgTextRow, PgWireConnection, READ_TIMEOUT},
+    error::gap,
+    position::{PostgresCdcPosition, lsn::Lsn},
+};
+use crate::quote::{literal, name};
+
+/// A row of `pg_replication_slots`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ReplicationSlot {
+    pub(crate) plugin: String,
+    pub(crate) database: String,
+    /// PID of the backend that is using the slot.
+    pub(crate) active_pid: Option<u32>,
+    /// The confirmed flush LSN.
+    pub(crate) confirmed: Lsn,
+    /// `reserved`, `extended`, `unreserved` or `lost`.
+    pub(crate) wal_status: String,
+    /// The reason the server invalidated the slot.
+    pub(crate) invalidation: Option<String>,
+    /// Whether the slot is synchronized to standbys.
+    pub(crate) is_failover: bool,
+    /// Bytes of WAL retained for the slot.
+    pub(crate) retained_bytes: u64,
+    /// Bytes of WAL that can still be written before the slot is invalidated, if there is a limit.
+    pub(crate) safe_wal_size: Option<i64>,
+}
+
+/// The result of `IDENTIFY_SYSTEM`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PgSystemInfo {
+    pub(crate) system: String,
+    pub(crate) timeline: u32,
+    /// The current end of the WAL.
+    pub(crate) end: Lsn,
+    pub(crate) database: String,
+    /// The LSN at which the server forked from the stored position's timeline, if that timeline is
+    /// an ancestor.
+    pub(crate) fork_lsn: Option<Lsn>,
+}
+
+/// Runs `IDENTIFY_SYSTEM`.
+pub(crate) async fn identify(
+    connection: &mut PgWireConnection,
+) -> Result<PgSystemInfo, ConnectorError> {
+    let rows = connection.query("IDENTIFY_SYSTEM").await?;
+    let server = |row: PgTextRow| {
+        let [system, timeline, end, database] = row.try_into().ok()?;
+        Some(PgSystemInfo {
+            system: system?,
+            timeline: timeline?.parse().ok()?,
+            end: end?.parse().ok()?,
+            database: database?,
+            fork_lsn: None,
+        })
+    };
+    rows.into_iter().next().and_then(server).ok_or_else(|| {
+        ConnectorError::new(
+            ErrorKind::Internal,
+            "PostgreSQL returned an invalid response to `IDENTIFY_SYSTEM`",
+        )
+    })
+}
+
+/// Looks up a slot. Returns `None` if it does not exist.
+pub(crate) async fn find(
+    connection: &mut PgWireConnection,
+    slot: &str,
+) -> Result<Option<ReplicationSlot>, ConnectorError> {
+    let rows = connection.query(&lookup_query(slot)).await?;
+    Ok(rows.into_iter().next().and_then(parse_slot))
+}
+
+/// Returns the query that looks up a slot.
+pub(crate) fn lookup_query(slot: &str) -> String {
+    // Go through JSON, because the view's columns differ between versions.
+    format!(
+        "SELECT s->>'plugin', s->>'database', s->>'active_pid', s->>'confirmed_flush_lsn', s->>'wal_status', \
+         s->>'invalidation_reason', s->>'failover', s->>'safe_wal_size', \
+         pg_wal_lsn_diff(pg_current_wal_lsn(), (s->>'restart_lsn')::pg_lsn)::bigint \
+         FROM (SELECT to_jsonb(r) AS s FROM pg_replication_slots r WHERE slot_name = {}) t",
+        literal(slot)
+    )
+}
+
+/// Parses a row returned by [`lookup_query`].
+pub(crate) fn parse_slot(row: PgTextRow) -> Option<ReplicationSlot> {
+    let [
+        plugin,
+        database,
+        active_pid,
+        confirmed,
+        status,
+        invalidation,
+        failover,
+        safe_wal_size,
+        retained,
+    ] = row.try_into().ok()?;
+    let number = |text: Option<String>| text.and_then(|text| text.parse().ok());
+    Some(ReplicationSlot {
+        plugin: plugin.unwrap_or_default(),
+        database: database.unwrap_or_default(),
+        active_pid: active_pid.and_then(|text| text.parse().ok()),
+        confirmed: confirmed
+            .and_then(|text| text.parse().ok())
+            .unwrap_or_default(),
+        wal_status: status.unwrap_or_default(),
+        invalidation,
+        is_failover: failover.as_deref() == Some("true"),
+        retained_bytes: number(retained).unwrap_or(0).max(0) as u64,
+        safe_wal_size: number(safe_wal_size),
+    })
+}
+
+/// Creates the slot. Returns its consistent point and the exported snapshot, which is valid until
+/// the connection is next used.
+pub(crate) async fn create(
+    connection: &mut PgWireConnection,
+    slot: &str,
+    is_failover: bool,
+) -> Result<(Lsn, String), ConnectorError> {
+    let options = match (connection.version(), is_failover) {
+        (17.., true) => "(SNAPSHOT 'export', FAILOVER)",
+        (15.., _) => "(SNAPSHOT 'export')",
+        _ => "EXPORT_SNAPSHOT",
+    };
+    let command = format!(
+        "CREATE_REPLICATION_SLOT {} LOGICAL pgoutput {options}",
+        name(slot)
+    );
+    // Slot creation waits for all running transactions but blocks none. The server must time out
+    // before the client does, or a half-created slot would remain.
+    connection.query("SET lock_timeout = '50min'").await?;
+    connection.read_timeout = LONG_READ_TIMEOUT;
+    let rows = connection.query(&command).await?;
+    connection.read_timeout = READ_TIMEOUT;
+    let parse_row = |row: PgTextRow| {
+        let [_, since, snapshot, _] = row.try_into().ok()?;
+        Some((since?.parse().ok()?, snapshot?))
+    };
+    rows.into_iter().next().and_then(parse_row).ok_or_else(|| {
+        ConnectorError::new(
+            ErrorKind::Internal,
+            "PostgreSQL did not return the consistent point of the new slot",
+        )
+    })
+}
+
+/// Returns the LSN at which the server forked from an earlier timeline.
+///
+/// Source: PostgreSQL manual, "Streaming Replication Protocol", `TIMELINE_HISTORY`.
+pub(crate) async fn find_fork_lsn(
+    connection: &mut PgWireConnection,
+    server: &PgSystemInfo,
+    timeline: u32,
+) -> Result<Option<Lsn>, ConnectorError> {
+    // The first timeline has no ancestors and no history file.
+    if server.timeline <= 1 {
+        return Ok(None);
+    }
+    let command = format!("TIMELINE_HISTORY {}", server.timeline);
+    let rows = connection.query(&command).await?;
+    let history = rows.into_iter().next().and_then(|mut row| row.pop()?);
+    Ok(timeline_end(timeline, &history.unwrap_or_default()))
+}
+
+/// Finds the end of a timeline in a history file, whose lines hold a timeline ID, an end LSN and a
+/// reason.
+fn timeline_end(timeline: u32, history: &str) -> Option<Lsn> {
+    history.lines().find_map(|line| {
+        let mut fields = line.split_whitespace();
+        let is_match = fields.next()?.parse() == Ok(timeline);
+        fields.next().filter(|_| is_match)?.parse().ok()
+    })
+}
+
+/// Checks that the slot still has every change from the given position on. Any gap is reported,
+/// never skipped.
+pub(crate) fn check(
+    slot: Option<&ReplicationSlot>,
+    server: &PgSystemInfo,
+    position: &PostgresCdcPosition,
+) -> Result<(), ConnectorError> {
+    let (name, from) = (&position.slot.slot, position.lsn);
+    if *server.system != *position.slot.system {
+        return Err(gap(format!(
+            "this is not the server that was being captured (system identifier `{}`, expected \
+             `{}`): changes since `{from}` are unknown",
+            server.system, position.slot.system
+        )));
+    }
+    check_timeline(server, position)?;
+    let Some(slot) = slot else {
+        return Err(gap(format!(
+            "the slot `{name}` no longer exists: changes between `{from}` and `{}` are missing",
+            server.end
+        )));
+    };
+    if slot.wal_status == "lost" || slot.invalidation.is_some() {
+        let reason = slot.invalidation.as_deref().unwrap_or("wal_removed");
+        return Err(gap(format!(
+            "PostgreSQL invalidated the slot `{name}` ({reason}): changes between `{from}` and `{}` are missing",
+            server.end
+        )));
+    }
+    if slot.confirmed > from {
+        return Err(gap(format!(
+            "the slot `{name}` was advanced by another client or recreated: changes between \
+             `{from}` and `{}` are missing",
+            slot.confirmed
+        )));
+    }
+    if server.end < from {
+        return Err(gap(format!(
+            "the server's WAL ends at `{}`, before the captured position `{from}`: the server \
+             was restored from a backup",
+            server.end
+        )));
+    }
+    if server.timeline != position.timeline() && !slot.is_failover {
+        return Err(gap(format!(
+            "the server was promoted or restored (timeline {}, expected {}), and the slot \
+             `{name}` is not a failover slot: changes since `{from}` may be missing",
+            server.timeline,
+            position.timeline()
+        )));
+    }
+    Ok(())
+}
+
+/// Checks that a promoted server has everything that was read from its predecessor.
+fn check_timeline(
+    server: &PgSystemInfo,
+    position: &PostgresCdcPosition,
+) -> Result<(), ConnectorError> {
+    let (now, before, from) = (server.timeline, position.timeline(), position.lsn);
+    if now == before {
+        return Ok(());
+    }
+    let Some(fork_lsn) = server.fork_lsn else {
+        return Err(gap(format!(
+            "the server is on timeline {now}, which does not descend from the captured timeline \
+             {before}: changes since `{from}` are unknown"
+        )));
+    };
+    // A partially read transaction has its commit record after the position.
+    if from > fork_lsn || from == fork_lsn && position.done > 0 {
+        return Err(gap(format!(
+            "the server was promoted at `{fork_lsn}` (timeline {now}), but changes were \
+             captured up to `{from}`: the changes in between were emitted but are no longer in \
+             the database"
+        )));
+    }
+    if position.copy.is_some() {
+        return Err(gap(format!(
+            "the server was promoted at `{fork_lsn}` (timeline {now}) during the initial \
+             snapshot: it may lack rows that were already read"
+        )));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use hermod_sdk::ErrorKind;
+
+    use super::{super::position::PostgresSlot, *};
+
+    fn stored_position() -> PostgresCdcPosition {
+        PostgresCdcPosition {
+            slot: Arc::new(PostgresSlot {
+                system: "7".into(),
+                timeline: 1,
+                slot: "s".into(),
+                since: Lsn(40),
+            }),
+            lsn: Lsn(100),
+            ..PostgresCdcPosition::default()
+        }
+    }
+
+    #[test]
+    fn every_gap_is_fatal_and_describes_missing_changes() {
+        let server = PgSystemInfo {
+            system: "7".to_owned(),
+            timeline: 1,
+            end: Lsn(500),
+            ..PgSystemInfo::default()
+        };
+        let slot = ReplicationSlot {
+            confirmed: Lsn(100),
+            ..ReplicationSlot::default()
+        };
+        assert!(check(Some(&slot), &server, &stored_position()).is_ok());
+        let lost = ReplicationSlot {
+            wal_status: "lost".to_owned(),
+            ..slot.clone()
+        };
+        let invalid = ReplicationSlot {
+            invalidation: Some("idle_timeout".to_owned()),
+            ..slot.clone()
+        };
+        let read = ReplicationSlot {
+            confirmed: Lsn(101),
+            ..slot.clone()
+        };
+        let other = PgSystemInfo {
+            system: "8".to_owned(),
+            ..server.clone()
+        };
+        let restored = PgSystemInfo {
+            end: Lsn(99),
+            ..server.clone()
+        };
+        let promoted = PgSystemInfo {
+            timeline: 2,
+            fork_lsn: Some(Lsn(100)),
+            ..server.clone()
+        };
+        let lagging = PgSystemInfo {
+            fork_lsn: Some(Lsn(99)),
+            ..promoted.clone()
+        };
+        let unrelated = PgSystemInfo {
+            fork_lsn: None,
+            ..promoted.clone()
+        };
+        let gaps = [
+            (None, &server, "is gone"),
+            (Some(&lost), &server, "wal_removed"),
+            (Some(&invalid), &server, "idle_timeout"),
+            (Some(&read), &server, "between `0/64` and `0/65`"),
+            (Some(&slot), &other, "another server"),
+            (Some(&slot), &restored, "restored from a backup"),
+            (Some(&slot), &promoted, "is no failover slot"),
+            (Some(&slot), &lagging, "promoted at `0/63`"),
+            (None, &lagging, "up to `0/64`"),
+            (Some(&slot), &unrelated, "does not come from timeline 1"),
+        ];
+        for (slot, server, expected) in gaps {
+            let error = check(slot, server, &stored_position()).unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::Corrupt);
+            assert!(error.to_string().contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn failover_slot_survives_promotion_of_caught_up_standby() {
+        let failover_slot = ReplicationSlot {
+            confirmed: Lsn(100),
+            is_failover: true,
+            ..ReplicationSlot::default()
+        };
+        let promoted = |fork_lsn| PgSystemInfo {
+            system: "7".to_owned(),
+            timeline: 2,
+            end: Lsn(500),
+            fork_lsn: Some(Lsn(fork_lsn)),
+            ..PgSystemInfo::default()
+        };
+        assert!(check(Some(&failover_slot), &promoted(100), &stored_position()).is_ok());
+        assert!(check(Some(&failover_slot), &promoted(99), &stored_position()).is_err());
+        let mut within = stored_position();
+        within.done = 1;
+        assert!(check(Some(&failover_slot), &promoted(100), &within).is_err());
+        // From here on, the position is on the new timeline, past the end of the old one.
+        let mut later = stored_position();
+        (later.promoted_to, later.lsn) = (Some(2), Lsn(300));
+        assert!(check(Some(&failover_slot), &promoted(100), &later).is_ok());
+    }
+
+    #[test]
+    fn parses_timeline_history() {
+        let history =
+            "1\t0/3000000\tno recovery target specified\n\n2\t0/50000A0\tbefore 2026-01-01\n";
+        assert_eq!(timeline_end(1, history), Some(Lsn(0x300_0000)));
+        assert_eq!(timeline_end(2, history), Some(Lsn(0x500_00A0)));
+        assert_eq!(timeline_end(3, history), None);
+    }
+}

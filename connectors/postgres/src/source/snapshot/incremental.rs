@@ -1,0 +1,376 @@
+//! Incremental snapshots: rereads a table in chunks while changes keep streaming.
+//!
+//! Each chunk is read between two watermarks written to the WAL; see [`window`](super::window). No
+//! signal table is required, and chunks are short, so that nothing is blocked for long.
+
+use std::{sync::Arc, time::Duration};
+
+use hermod_sdk::{ConnectorError, ErrorKind, Text};
+use tokio::{
+    sync::{
+        mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+        watch,
+    },
+    time::sleep,
+};
+
+use super::window::{PREFIX, PgWatermarkKind, watermark_content};
+use crate::{
+    quote::{literal, table},
+    source::{
+        catalog::{
+            PgCatalog,
+            current_schema::{CurrentColumnName, CurrentTableNames, after_key},
+            tables::{PublishedProjection, find_by_oid, load_projection},
+            visibility::{self, InvisibleXids},
+        },
+        client::{
+            auth::PgSessionMode,
+            connect::PgCdcEndpoint,
+            connection::{LONG_READ_TIMEOUT, PgWireConnection, READ_TIMEOUT},
+            error::PgWireError,
+        },
+        codec::{copy_row::PgCopyRow, pgoutput::TupleValue, relation::PgTableSchema},
+        position::{PostgresResnapshotState, pending::PendingSnapshotTables},
+    },
+};
+
+/// Number of rows in a table's first chunk.
+const CHUNK_ROWS_INITIAL: usize = 1_000;
+/// Maximum number of rows per chunk.
+const CHUNK_ROWS_MAX: usize = 50_000;
+/// Target size of a chunk.
+const CHUNK_BYTES_TARGET: usize = 8 << 20;
+/// Size at which a chunk is cut short. Row sizes are not known until the rows arrive.
+const CHUNK_BYTES_MAX: usize = 4 * CHUNK_BYTES_TARGET;
+
+/// Delay before retrying a chunk.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// A request to read a chunk.
+#[derive(Clone, Debug)]
+pub(crate) struct PgChunkRequest {
+    pub(crate) number: u64,
+    pub(crate) state: PostgresResnapshotState,
+    /// Whether an earlier read of this chunk was invalidated by the stream.
+    pub(crate) is_retry: bool,
+}
+
+/// Channels for requesting incremental snapshots and reporting their errors.
+pub(crate) struct ResnapshotChannels {
+    /// Tables to re-snapshot.
+    pub(crate) tables: UnboundedReceiver<PendingSnapshotTables>,
+    /// The error that is blocking the snapshot, if any.
+    pub(crate) last_error: watch::Sender<Option<String>>,
+}
+
+/// A chunk that has been read.
+pub(crate) struct PgSnapshotChunk {
+    number: u64,
+    pub(crate) table: Arc<PgTableSchema>,
+    pub(crate) rows: Vec<PgCopyRow>,
+    /// Transactions whose changes the chunk does not include.
+    pub(crate) invisible: InvisibleXids,
+    /// Key of the last row; empty at the end of the table.
+    pub(crate) last_key: Vec<Text>,
+}
+
+/// The reader's progress on a request. A retried request is reported again.
+enum PgChunkEvent {
+    /// The table's schema, if it can be read. Sent before the low watermark.
+    Started(u64, Option<Arc<PgTableSchema>>),
+    /// The chunk. Sent before the high watermark.
+    Read(Box<PgSnapshotChunk>),
+}
+
+/// The decoder's handle for requesting and receiving chunks.
+pub(crate) struct PgChunkReaderHandle {
+    pub(crate) run_id: String,
+    /// Tables that users have requested to re-snapshot.
+    pub(crate) commands: UnboundedReceiver<PendingSnapshotTables>,
+    pub(crate) requests: UnboundedSender<PgChunkRequest>,
+    /// Bounded in practice: each request yields a few events, and only one request is active at a
+    /// time.
+    events: UnboundedReceiver<PgChunkEvent>,
+    number: u64,
+    has_table: bool,
+}
+
+impl PgChunkReaderHandle {
+    pub(crate) fn next_number(&mut self) -> u64 {
+        self.number += 1;
+        self.number
+    }
+
+    /// Returns the table of the chunk being read.
+    pub(crate) async fn table(&mut self) -> Option<Arc<PgTableSchema>> {
+        loop {
+            if let PgChunkEvent::Started(number, table) = self.events.recv().await?
+                && number == self.number
+            {
+                self.has_table = table.is_some();
+                return table;
+            }
+        }
+    }
+
+    /// Returns the chunk that was read before the high watermark was written, or `None` if the
+    /// table does not exist.
+    pub(crate) async fn chunk(&mut self) -> Option<PgSnapshotChunk> {
+        while self.has_table {
+            if let PgChunkEvent::Read(chunk) = self.events.recv().await?
+                && chunk.number == self.number
+            {
+                return Some(*chunk);
+            }
+        }
+        None
+    }
+}
+
+/// Reads chunks in a dedicated session.
+pub(crate) struct PgChunkReader {
+    endpoint: PgCdcEndpoint,
+    catalog: PgCatalog,
+    publication: String,
+    run_id: String,
+    requests: UnboundedReceiver<PgChunkRequest>,
+    events: UnboundedSender<PgChunkEvent>,
+    last_error: watch::Sender<Option<String>>,
+    chunk_rows: usize,
+}
+
+/// Creates a chunk reader and its handle. The run ID distinguishes this run's watermarks from all
+/// others.
+pub(crate) fn chunk_reader(
+    run_id: String,
+    requests: ResnapshotChannels,
+    endpoint: PgCdcEndpoint,
+    catalog: PgCatalog,
+    publication: String,
+) -> (PgChunkReaderHandle, PgChunkReader) {
+    let (requests_tx, requests_rx) = unbounded_channel();
+    let (events_tx, events) = unbounded_channel();
+    let handle = PgChunkReaderHandle {
+        run_id: run_id.clone(),
+        commands: requests.tables,
+        requests: requests_tx,
+        events,
+        number: 0,
+        has_table: false,
+    };
+    let reader = PgChunkReader {
+        endpoint,
+        catalog,
+        publication,
+        run_id,
+        requests: requests_rx,
+        events: events_tx,
+        last_error: requests.last_error,
+        chunk_rows: CHUNK_ROWS_INITIAL,
+    };
+    (handle, reader)
+}
+
+impl PgChunkReader {
+    /// Serves requests until the handle is dropped.
+    pub(crate) async fn run(mut self) {
+        let mut session: Option<PgWireConnection> = None;
+        while let Some(request) = self.requests.recv().await {
+            if request.is_retry {
+                self.chunk_rows = (self.chunk_rows / 2).max(1);
+            }
+            while let Err(error) = self.read(&mut session, &request).await {
+                let (table, error) = (request.state.table, error.report());
+                let warning = format!(
+                    "incremental snapshot of table {table} failed and is retried every few seconds: {error}"
+                );
+                self.last_error.send_replace(Some(warning));
+                tracing::warn!(
+                    table,
+                    error,
+                    "cannot read an incremental snapshot chunk; retrying"
+                );
+                sleep(RETRY_DELAY).await;
+            }
+            let had_error = |last_error: &mut Option<String>| last_error.take().is_some();
+            self.last_error.send_if_modified(had_error);
+        }
+    }
+
+    async fn read(
+        &mut self,
+        session: &mut Option<PgWireConnection>,
+        request: &PgChunkRequest,
+    ) -> Result<(), ConnectorError> {
+        let mut connection = match session.take() {
+            Some(connection) => connection,
+            None => self.endpoint.connect(PgSessionMode::Sql).await?,
+        };
+        let (id, publication) = (request.state.table, Some(&*self.publication));
+        let found = find_by_oid(&mut self.catalog, id).await?;
+        let table = match &found {
+            Some(found) => Some(load_projection(&mut self.catalog, found, publication).await?),
+            None => None,
+        };
+        // Chunking requires a key. Requests for keyless tables are rejected earlier.
+        let table = table.filter(|projection| !projection.table.key.is_empty());
+        let table_schema = table
+            .as_ref()
+            .map(|projection| Arc::clone(&projection.table));
+        // The decoder outlives this call: both tasks stop together.
+        self.events
+            .send(PgChunkEvent::Started(request.number, table_schema))
+            .ok();
+        self.write_watermark(&mut connection, request.number, PgWatermarkKind::Low)
+            .await?;
+        if let Some(projection) = &table {
+            let chunk = self
+                .read_chunk(&mut connection, request, projection)
+                .await?;
+            self.events.send(PgChunkEvent::Read(Box::new(chunk))).ok();
+        }
+        self.write_watermark(&mut connection, request.number, PgWatermarkKind::High)
+            .await?;
+        *session = Some(connection);
+        Ok(())
+    }
+
+    async fn write_watermark(
+        &self,
+        connection: &mut PgWireConnection,
+        number: u64,
+        kind: PgWatermarkKind,
+    ) -> Result<(), PgWireError> {
+        let text = literal(&watermark_content(&self.run_id, number, kind));
+        let sql = format!("SELECT pg_logical_emit_message(true, '{PREFIX}', {text})");
+        connection.query(&sql).await.map(|_| ())
+    }
+
+    async fn read_chunk(
+        &mut self,
+        connection: &mut PgWireConnection,
+        request: &PgChunkRequest,
+        projection: &PublishedProjection,
+    ) -> Result<PgSnapshotChunk, ConnectorError> {
+        let table_schema = &projection.table;
+        let limit = self.chunk_rows;
+        // Lock before taking the snapshot: a table rewritten in between would appear empty. Source:
+        // PostgreSQL manual, LOCK, and "Caveats" of concurrency control.
+        let table_name = table(&table_schema.schema, &table_schema.name);
+        let lock = format!(
+            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '2s'; LOCK TABLE {table_name} IN ACCESS SHARE MODE"
+        );
+        let locked = connection.query(&lock).await;
+        locked.map_err(ConnectorError::from)?;
+        let rows = connection
+            .query(visibility::QUERY)
+            .await
+            .map_err(ConnectorError::from)?;
+        let invisible = InvisibleXids::parse(rows).ok_or_else(|| {
+            let message = "PostgreSQL returned an invalid transaction snapshot";
+            ConnectorError::new(ErrorKind::Internal, message)
+        })?;
+        let current = CurrentTableNames::load(&mut self.catalog, table_schema.id).await?;
+        let statement = current
+            .and_then(|current| statement(projection, &current, &request.state.after, limit));
+        let statement = statement.ok_or_else(|| {
+            let message = "the table was altered while it was being read";
+            ConnectorError::new(ErrorKind::Unavailable, message)
+        })?;
+        if projection.filter.is_some() {
+            connection.read_timeout = LONG_READ_TIMEOUT;
+        }
+        connection
+            .copy_out(&statement)
+            .await
+            .map_err(ConnectorError::from)?;
+        let (mut copy_rows, mut bytes, mut is_truncated) = (Vec::new(), 0, false);
+        while let Some(row) = connection
+            .next_copy_row()
+            .await
+            .map_err(ConnectorError::from)?
+        {
+            bytes += row.len();
+            let mut copy_row = PgCopyRow::default();
+            copy_row.parse_line(&row);
+            copy_rows.push(copy_row);
+            is_truncated = bytes > CHUNK_BYTES_MAX;
+            if is_truncated {
+                break;
+            }
+        }
+        connection.read_timeout = READ_TIMEOUT;
+        if is_truncated {
+            // Discard the remaining rows by closing the session.
+            *connection = self.endpoint.connect(PgSessionMode::Sql).await?;
+        } else {
+            let committed = connection.query("COMMIT").await;
+            committed.map_err(ConnectorError::from)?;
+        }
+        let last = copy_rows
+            .last()
+            .filter(|_| is_truncated || copy_rows.len() == limit);
+        let last = last
+            .map(|copy_row| row_key(table_schema, copy_row))
+            .unwrap_or_default();
+        let row_bytes = bytes / copy_rows.len().max(1) + 1;
+        self.chunk_rows = (CHUNK_BYTES_TARGET / row_bytes).clamp(1, CHUNK_ROWS_MAX);
+        Ok(PgSnapshotChunk {
+            number: request.number,
+            table: Arc::clone(table_schema),
+            rows: copy_rows,
+            invisible,
+            last_key: last,
+        })
+    }
+}
+
+fn row_key(table: &PgTableSchema, copy_row: &PgCopyRow) -> Vec<Text> {
+    let text = |index: &usize| match copy_row.tuple().values().nth(*index) {
+        Some(TupleValue::Text(text)) => String::from_utf8_lossy(text).into_owned().into(),
+        _ => Text::new(),
+    };
+    table.key.iter().map(text).collect()
+}
+
+/// Builds the statement that selects the rows after a key, in the server's sort order, which may
+/// differ from text order. Returns `None` if a column was dropped or its type no longer matches its
+/// encoding.
+fn statement(
+    projection: &PublishedProjection,
+    current: &CurrentTableNames,
+    after: &[Text],
+    limit: usize,
+) -> Option<String> {
+    let table_schema = &projection.table;
+    let is_same = |plan| {
+        let column = current.column(plan);
+        column.is_some_and(|column| column.type_id == plan.type_id)
+    };
+    if !table_schema.columns.iter().all(is_same) {
+        return None;
+    }
+    let key = table_schema
+        .key
+        .iter()
+        .map(|index| current.column(&table_schema.columns[*index]));
+    let key: Vec<&CurrentColumnName> = key.collect::<Option<_>>()?;
+    let mut conditions = Vec::new();
+    if !after.is_empty() {
+        let after: Vec<_> = after.iter().map(|value| &**value).collect();
+        conditions.push(after_key(&key, &after));
+    }
+    conditions.extend(projection.filter.iter().map(|filter| format!("({filter})")));
+    let condition = match &*conditions {
+        [] => String::new(),
+        all => format!(" WHERE {}", all.join(" AND ")),
+    };
+    let request: Vec<_> = key.iter().map(|column| &*column.name).collect();
+    Some(format!(
+        "COPY (SELECT {} FROM {}{condition} ORDER BY {} LIMIT {limit}) TO STDOUT",
+        projection.columns,
+        current.qualified_name,
+        request.join(", ")
+    ))
+}

@@ -1,0 +1,570 @@
+//! The initial snapshot: a consistent copy of all tables as of the LSN at which streaming starts.
+//!
+//! Several sessions that share one exported snapshot read page ranges, and rows are emitted in
+//! physical order. A snapshot position is therefore the location of a row, and an interrupted
+//! snapshot resumes there. It resumes with a new exported snapshot while streaming still starts at
+//! the original LSN, so rows that changed in between are emitted twice and the stream's version
+//! wins. See [`visible_in_snapshot`].
+
+use std::{
+    collections::VecDeque,
+    hash::{BuildHasher as _, RandomState},
+    sync::{Arc, OnceLock},
+};
+
+use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use hermod_sdk::{ConnectorError, ErrorKind, Operation, TableEvent, Text};
+use tokio::{
+    sync::{
+        Mutex,
+        mpsc::{self, channel},
+        watch,
+    },
+    task::JoinSet,
+};
+
+use super::{lock_waits, tracker::PgSnapshotTracker};
+use crate::{
+    quote::literal,
+    source::{
+        catalog::{
+            PgCatalog,
+            tables::{PgSnapshotUnit, PublishedProjection, load_projection, snapshot_units},
+        },
+        client::{
+            auth::PgSessionMode,
+            connect::PgCdcEndpoint,
+            connection::{LONG_READ_TIMEOUT, PgWireConnection, READ_TIMEOUT},
+        },
+        codec::{
+            copy_row::PgCopyRow,
+            encoder::{
+                FetchedValues, RowChangeContext as Row, RowMessageEncoder, table_event_message,
+            },
+            relation::PgTableSchema,
+        },
+        error::gap,
+        output::{CdcStopReason, PgCdcOutput},
+        position::{PgCdcOffset, PostgresSnapshotState, SnapshotRowOffset, lsn::Lsn},
+        progress::SnapshotProgressChannel,
+        queue::{ByteQueueReceiver, ByteQueueSender, queue},
+    },
+};
+
+/// Number of pages per range (8 MiB).
+const RANGE_PAGES: u32 = 1024;
+/// Number of rows per chunk.
+const CHUNK_ROWS: usize = 512;
+/// Size at which a chunk is sent even if it has fewer rows.
+const CHUNK_BYTES: usize = 512 << 10;
+/// SQLSTATE of a lock timeout.
+const LOCK_NOT_AVAILABLE: &str = "55P03";
+/// Maximum read-ahead of a session, in chunks and in bytes.
+const READ_AHEAD_CHUNKS: usize = 16;
+const READ_AHEAD_BYTES: u32 = 16 << 20;
+
+/// A range of a table's pages, and the statement that selects its rows.
+struct SnapshotPageRange {
+    table: Arc<PgTableSchema>,
+    /// The position before the table's first row.
+    start: SnapshotRowOffset,
+    /// Quoted name of the leaf table that holds the rows.
+    leaf_name: String,
+    /// The table's filenode, set on first read. It must be the same for all ranges of the table.
+    file: Arc<OnceLock<u32>>,
+    statement: String,
+    /// If set, the position assigned to every row of the range, instead of each row's own location.
+    fixed_position: Option<SnapshotRowOffset>,
+    rows: ByteQueueSender<SnapshotRowsResult>,
+}
+
+/// A chunk of rows in order. An empty chunk marks the end of a range.
+type SnapshotRowsResult = Result<PositionedMessages<PgCdcOffset>, ConnectorError>;
+
+/// Parameters of an initial snapshot.
+pub(crate) struct InitialSnapshotPlan<'a> {
+    pub(crate) endpoint: &'a PgCdcEndpoint,
+    pub(crate) publication: &'a str,
+    /// ID of the exported snapshot that all sessions share.
+    pub(crate) snapshot: &'a str,
+    pub(crate) sessions: usize,
+    /// The LSN at which streaming starts.
+    pub(crate) since: Lsn,
+    /// Whether the snapshot was exported after that LSN, so that rows may appear in both the
+    /// snapshot and the stream.
+    pub(crate) is_resumed: bool,
+    /// Publishes progress for the source's status report.
+    pub(crate) progress: &'a SnapshotProgressChannel,
+}
+
+/// Copies the remaining rows and advances the position to the start of the stream.
+pub(crate) async fn run(
+    plan: &InitialSnapshotPlan<'_>,
+    catalog: &mut PgCatalog,
+    output: &mut PgCdcOutput,
+) -> Result<(), CdcStopReason> {
+    let Some(mut state) = output.base().copy.clone() else {
+        return Ok(());
+    };
+    let leaves = snapshot_units(catalog, plan.publication).await?;
+    let has_moved = |unit: &PgSnapshotUnit| unit.leaf == state.table && unit.filenode != state.file;
+    if leaves.iter().any(has_moved) {
+        // The table was rewritten and its rows have moved, so restart it.
+        (state.page, state.row) = (0, 0);
+    }
+    let (ranges, work) = channel(1);
+    // The sessions are aborted when this function returns.
+    let _sessions = open_sessions(plan, catalog, work).await?;
+    // Random per run, to distinguish this read from all others.
+    let read_id = RandomState::new().hash_one(plan.snapshot) as u32 | 1;
+    let is_started = |table| {
+        let mut units = leaves.iter();
+        units.any(|unit| unit.published.id == table && unit.leaf <= state.table)
+    };
+    let mut truncated = Vec::new();
+    let mut pending = VecDeque::new();
+    let mut held_back = PositionedMessages::default();
+    let mut tracker = PgSnapshotTracker::new(plan.progress, &leaves, &state);
+    for unit in leaves.iter().filter(|unit| unit.leaf >= state.table) {
+        let projection = load_projection(catalog, &unit.published, Some(plan.publication)).await?;
+        let has_key = !projection.table.key.is_empty();
+        if plan.is_resumed && !has_key {
+            check_rewritten(catalog, unit, &state).await?;
+        }
+        let start = SnapshotRowOffset {
+            table: unit.leaf,
+            filenode: unit.filenode,
+            // Rows without a key are read only at their original location, so their positions stay
+            // comparable.
+            read_id: if has_key { read_id } else { 0 },
+            ..SnapshotRowOffset::default()
+        };
+        let id = unit.published.id;
+        if state.replaces && !is_started(id) && !truncated.contains(&id) {
+            truncated.push(id);
+            pending.push_back(queue_truncate(plan, &projection.table, start).await);
+        }
+        let file = Arc::new(OnceLock::new());
+        if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
+            file.set(state.file).ok();
+        }
+        for (statement, fixed_position) in
+            statements(unit, &projection, &state, start, plan.is_resumed)
+        {
+            let (rows, chunks) = queue(READ_AHEAD_CHUNKS, READ_AHEAD_BYTES);
+            let range = SnapshotPageRange {
+                table: Arc::clone(&projection.table),
+                start,
+                leaf_name: unit.leaf_name.clone(),
+                file: Arc::clone(&file),
+                statement,
+                fixed_position,
+                rows,
+            };
+            pending.push_back(chunks);
+            if ranges.send(range).await.is_err() {
+                // All sessions have stopped; the oldest pending range has the error.
+                while !pending.is_empty() {
+                    drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
+                }
+                return Err(session_lost().into());
+            }
+            // Drain the oldest range, so that its session can take on another.
+            while pending.len() > plan.sessions {
+                drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
+            }
+        }
+    }
+    while !pending.is_empty() {
+        drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
+    }
+    finish(plan.since, held_back, output).await
+}
+
+async fn open_sessions(
+    plan: &InitialSnapshotPlan<'_>,
+    catalog: &PgCatalog,
+    work: mpsc::Receiver<SnapshotPageRange>,
+) -> Result<JoinSet<()>, ConnectorError> {
+    let work = Arc::new(Mutex::new(work));
+    let mut sessions = JoinSet::new();
+    let (blockers_tx, blockers) = watch::channel(Vec::new());
+    sessions.spawn(lock_waits::watch(catalog.with_new_session(), blockers_tx));
+    for _ in 0..plan.sessions.max(1) {
+        let session = PgSnapshotSession::open(plan, blockers.clone()).await?;
+        sessions.spawn(session.run(Arc::clone(&work)));
+    }
+    Ok(sessions)
+}
+
+/// Queues a truncate event that precedes the table's rows.
+async fn queue_truncate(
+    plan: &InitialSnapshotPlan<'_>,
+    table: &PgTableSchema,
+    start: SnapshotRowOffset,
+) -> ByteQueueReceiver<SnapshotRowsResult> {
+    let id = format!("{}/{}:0", plan.since, table.id);
+    let message = table_event_message(table, id.into(), TableEvent::truncate(false, false));
+    let after = PgCdcOffset::Snapshot(start);
+    let (rows, chunks) = queue(2, READ_AHEAD_BYTES);
+    // The queue has capacity for both.
+    let mut steps = PositionedMessages::default();
+    steps.push(message, after);
+    rows.send(Ok(steps), 0).await.ok();
+    rows.send(Ok(PositionedMessages::default()), 0).await.ok();
+    chunks
+}
+
+/// Rejects a keyless table that has been rewritten since CDC started. All of its rows then look
+/// new, so there is no way to determine which of them are also in the stream.
+async fn check_rewritten(
+    catalog: &mut PgCatalog,
+    unit: &PgSnapshotUnit,
+    state: &PostgresSnapshotState,
+) -> Result<(), ConnectorError> {
+    let is_same_file = unit.leaf != state.table || unit.filenode == state.file;
+    let is_unchanged = match visible_in_snapshot(&state.seen) {
+        Some(visible_before) => {
+            let sql = format!(
+                "SELECT 1 FROM pg_class WHERE oid = {} AND {visible_before}",
+                unit.leaf
+            );
+            !catalog.query(&sql).await?.is_empty()
+        }
+        None => true,
+    };
+    if is_same_file && is_unchanged {
+        return Ok(());
+    }
+    Err(gap(format!(
+        "cannot resume the interrupted snapshot: the table {} has no key and was truncated or \
+         altered during the snapshot",
+        unit.leaf_name
+    )))
+}
+
+/// Forwards all rows of the oldest pending range. The last chunk is held back, because it may end
+/// the snapshot.
+async fn drain(
+    pending: &mut VecDeque<ByteQueueReceiver<SnapshotRowsResult>>,
+    held_back: &mut PositionedMessages<PgCdcOffset>,
+    (output, tracker): (&mut PgCdcOutput, &mut PgSnapshotTracker<'_>),
+) -> Result<(), CdcStopReason> {
+    if let Some(mut chunks) = pending.pop_front() {
+        loop {
+            // I6: an unfinished range must not be mistaken for an empty one.
+            let steps = chunks.recv().await.ok_or_else(session_lost)??;
+            if steps.is_empty() {
+                break;
+            }
+            tracker.count(&steps);
+            output.forward(std::mem::replace(held_back, steps)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Attaches the stream's start position to the last row.
+async fn finish(
+    since: Lsn,
+    held_back: PositionedMessages<PgCdcOffset>,
+    output: &mut PgCdcOutput,
+) -> Result<(), CdcStopReason> {
+    let end = PgCdcOffset::Stream(since, 0);
+    if held_back.is_empty() {
+        output.send_position(end).await?;
+    }
+    output.append(held_back);
+    output.mark_boundary(end);
+    output.send(false).await?;
+    let base = output.base().with_offset(end);
+    output.set_base(base);
+    Ok(())
+}
+
+fn session_lost() -> ConnectorError {
+    let message = "a snapshot session ended unexpectedly";
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
+
+/// Returns the statements that read the rest of a unit, in order, each with the fixed position of
+/// its rows if there is one.
+fn statements(
+    unit: &PgSnapshotUnit,
+    projection: &PublishedProjection,
+    state: &PostgresSnapshotState,
+    start: SnapshotRowOffset,
+    is_resumed: bool,
+) -> Vec<(String, Option<SnapshotRowOffset>)> {
+    let visible_before = visible_in_snapshot(&state.seen).filter(|_| is_resumed);
+    let has_key = !projection.table.key.is_empty();
+    // Without a key, a row written since the original snapshot would be duplicated by the stream.
+    let keyless_filter = visible_before.clone().filter(|_| !has_key);
+    let (mut first, mut statements) = (format!("ctid >= '({},0)'", 0), Vec::new());
+    let mut page = 0;
+    if unit.leaf == state.table && (state.page, state.row) != (0, 0) {
+        let ctid = format!("'({},{})'", state.page, state.row);
+        if has_key {
+            // Rows that have moved here from unread pages. The stream has their changes, but not
+            // their unchanged TOAST values.
+            let moved = visible_before.map_or(String::new(), |visible_before| {
+                format!(" AND NOT {visible_before}")
+            });
+            let condition = format!("ctid <= {ctid}{moved}");
+            let row_position = SnapshotRowOffset {
+                page: state.page,
+                row: state.row,
+                ..start
+            };
+            statements.push((
+                statement(unit, projection, &[&condition]),
+                Some(row_position),
+            ));
+        }
+        first = format!("ctid > {ctid}");
+        page = state.page;
+    }
+    loop {
+        let next = (page / RANGE_PAGES + 1) * RANGE_PAGES;
+        let is_last = next >= unit.pages;
+        let end = format!("ctid < '({next},0)'");
+        let mut conditions = vec![&*first];
+        // The last range is unbounded, because the table may have grown since it was measured.
+        conditions.extend((!is_last).then_some(&*end));
+        conditions.extend(keyless_filter.as_deref());
+        statements.push((statement(unit, projection, &conditions), None));
+        if is_last {
+            return statements;
+        }
+        first = format!("ctid >= '({next},0)'");
+        page = next;
+    }
+}
+
+fn statement(
+    unit: &PgSnapshotUnit,
+    projection: &PublishedProjection,
+    conditions: &[&str],
+) -> String {
+    let mut condition = conditions.join(" AND ");
+    if let Some(filter) = &projection.filter {
+        condition = format!("{condition} AND ({filter})");
+    }
+    let separator = if projection.columns.is_empty() {
+        ""
+    } else {
+        ", "
+    };
+    let (columns, leaf_name) = (&projection.columns, &unit.leaf_name);
+    format!(
+        "COPY (SELECT ctid{separator}{columns} FROM ONLY {leaf_name} WHERE {condition}) TO STDOUT"
+    )
+}
+
+/// Returns a SQL condition that holds for row versions visible in the given snapshot, or `None` if
+/// the snapshot is unknown.
+///
+/// Row versions store 32-bit transaction IDs. An ID that appears to be in the future has wrapped
+/// around, so it predates the snapshot.
+fn visible_in_snapshot(txid_snapshot: &Text) -> Option<String> {
+    let first: u64 = txid_snapshot.split(':').next()?.parse().ok()?;
+    let (low, txid_snapshot) = (first & 0xffff_ffff, literal(txid_snapshot));
+    let id = format!("((xmin::text::bigint - {low} + 4294967296) % 4294967296 + {first})");
+    Some(format!(
+        "({id} >= txid_snapshot_xmax(txid_current_snapshot()) OR txid_visible_in_snapshot({id}, {txid_snapshot}))"
+    ))
+}
+
+/// A snapshot session. I11: it locks one table for one range at a time, and releases the lock as
+/// soon as another session waits for it.
+struct PgSnapshotSession {
+    endpoint: PgCdcEndpoint,
+    connection: PgWireConnection,
+    /// The statements that start each transaction, always with the same exported snapshot.
+    begin: String,
+    /// PIDs of the backends that block other sessions.
+    blockers: watch::Receiver<Vec<u32>>,
+    id_prefix: String,
+    copy_row: PgCopyRow,
+    encoder: RowMessageEncoder,
+}
+
+impl PgSnapshotSession {
+    async fn open(
+        plan: &InitialSnapshotPlan<'_>,
+        blockers: watch::Receiver<Vec<u32>>,
+    ) -> Result<Self, ConnectorError> {
+        let snapshot = literal(plan.snapshot);
+        // Rows must be returned in physical order.
+        let begin = format!(
+            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT {snapshot}; \
+             SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0"
+        );
+        Ok(Self {
+            endpoint: plan.endpoint.clone(),
+            connection: plan.endpoint.connect(PgSessionMode::Sql).await?,
+            begin,
+            blockers,
+            id_prefix: plan.since.to_string(),
+            copy_row: PgCopyRow::default(),
+            encoder: RowMessageEncoder::default(),
+        })
+    }
+
+    /// Starts a transaction and locks the range's table. Verifies that all ranges of the table use
+    /// the same filenode and that its rows are visible.
+    async fn lock_table(&mut self, range: &SnapshotPageRange) -> Result<u32, ConnectorError> {
+        let (leaf_name, table) = (&range.leaf_name, range.start.table);
+        // If ALTER TABLE rewrote the table after the snapshot was exported, the snapshot sees none
+        // of its rows, and the snapshot's view of the catalog has a different filenode. After
+        // VACUUM FULL the rows are still visible. Source: PostgreSQL manual, "Caveats" of
+        // concurrency control.
+        let sql = format!(
+            "{begin}; LOCK TABLE ONLY {leaf_name} IN ACCESS SHARE MODE; SELECT pg_relation_filenode({table}), \
+             CASE WHEN {name}::regclass::oid <> {table} THEN true \
+             WHEN (SELECT relfilenode FROM pg_class WHERE oid = {table}) <> pg_relation_filenode({table}) \
+             AND pg_relation_size({table}) > 0 THEN NOT EXISTS (SELECT FROM ONLY {leaf_name}) ELSE false END",
+            begin = self.begin,
+            name = literal(leaf_name)
+        );
+        let row = loop {
+            match self.connection.query(&sql).await {
+                // The session holds no other lock, so waiting blocks no one.
+                Err(error) if error.code() == Some(LOCK_NOT_AVAILABLE) => {
+                    tracing::info!(table = leaf_name, "snapshot is waiting for a table lock");
+                    self.connection.query("ROLLBACK").await?;
+                }
+                rows => break rows?.into_iter().next(),
+            }
+        };
+        let row = row.and_then(|row| <[_; 2]>::try_from(row).ok());
+        let [file, is_hidden] = row.ok_or_else(session_lost)?;
+        let file = file
+            .and_then(|file| file.parse().ok())
+            .ok_or_else(session_lost)?;
+        if is_hidden.as_deref() == Some("f") && *range.file.get_or_init(|| file) == file {
+            return Ok(file);
+        }
+        let message = format!(
+            "the table {leaf_name} was rewritten during the snapshot and will be read again from the start"
+        );
+        Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+
+    async fn run(mut self, work: Arc<Mutex<mpsc::Receiver<SnapshotPageRange>>>) {
+        loop {
+            let range = work.lock().await.recv().await;
+            let Some(range) = range else {
+                return;
+            };
+            if let Err(error) = self.read(&range).await {
+                // Ignore the send error if the receiver is gone.
+                range.rows.send(Err(error), 0).await.ok();
+                return;
+            }
+        }
+    }
+
+    async fn read(&mut self, range: &SnapshotPageRange) -> Result<(), ConnectorError> {
+        let mut last = None;
+        loop {
+            let (steps, is_complete) = self.read_after(range, &mut last).await?;
+            let bytes = steps.bytes();
+            if !steps.is_empty() && range.rows.send(Ok(steps), bytes).await.is_err() {
+                return Ok(());
+            }
+            if is_complete {
+                range
+                    .rows
+                    .send(Ok(PositionedMessages::default()), 0)
+                    .await
+                    .ok();
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads the rows of a range that follow the `last` one read, and releases the lock. Returns
+    /// the rows not yet sent, and whether the range is complete.
+    async fn read_after(
+        &mut self,
+        range: &SnapshotPageRange,
+        last: &mut Option<(u32, u16)>,
+    ) -> Result<(PositionedMessages<PgCdcOffset>, bool), ConnectorError> {
+        let file = self.lock_table(range).await?;
+        if range.fixed_position.is_some() {
+            self.connection.read_timeout = LONG_READ_TIMEOUT;
+        }
+        self.connection.copy_out(&range.statement).await?;
+        let mut steps = PositionedMessages::with_capacity(CHUNK_ROWS);
+        let (mut id_prefix, mut page) = (String::new(), None);
+        while let Some(row) = self.connection.next_copy_row().await? {
+            let end = memchr::memchr2(b'\t', b'\n', &row).unwrap_or(row.len());
+            let (row_page, number) = parse_ctid(&row[..end]).ok_or_else(session_lost)?;
+            if Some((row_page, number)) <= *last {
+                continue;
+            }
+            *last = Some((row_page, number));
+            if page != Some(row_page) {
+                page = Some(row_page);
+                id_prefix = format!("{}/{}.{row_page}", self.id_prefix, range.start.table);
+            }
+            self.copy_row
+                .parse_line(row.get(end + 1..).unwrap_or_default());
+            let context = Row {
+                table: &range.table,
+                id_prefix: &id_prefix,
+                number: number.into(),
+                time_ms: None,
+            };
+            let tuple = self.copy_row.tuple();
+            let message = self.encoder.encode_row(
+                context,
+                Operation::Snapshot,
+                tuple,
+                None,
+                &FetchedValues::new(),
+            );
+            let after = range.fixed_position.unwrap_or(SnapshotRowOffset {
+                page: row_page,
+                row: number,
+                ..range.start
+            });
+            let after = PgCdcOffset::Snapshot(SnapshotRowOffset {
+                filenode: file,
+                ..after
+            });
+            steps.push(message, after);
+            if steps.len() >= CHUNK_ROWS || steps.bytes() >= CHUNK_BYTES {
+                let process = self.connection.backend_pid();
+                let permit = tokio::select! {
+                    biased;
+                    true = lock_waits::until_blocking(&mut self.blockers, process) => None,
+                    permit = range.rows.reserve(steps.bytes()) => Some(permit.map_err(|_| session_lost())?),
+                };
+                let Some(permit) = permit else {
+                    tracing::info!(
+                        table = range.leaf_name,
+                        "snapshot is releasing its table lock for DDL"
+                    );
+                    // Closing the session is the only way to abort a COPY.
+                    self.connection = self.endpoint.connect(PgSessionMode::Sql).await?;
+                    return Ok((steps, false));
+                };
+                let full =
+                    std::mem::replace(&mut steps, PositionedMessages::with_capacity(CHUNK_ROWS));
+                permit.send(Ok(full));
+            }
+        }
+        self.connection.read_timeout = READ_TIMEOUT;
+        self.connection.query("COMMIT").await?;
+        Ok((steps, true))
+    }
+}
+
+/// Parses a `ctid` such as `(12,5)` into page and item number.
+fn parse_ctid(text: &[u8]) -> Option<(u32, u16)> {
+    let text = std::str::from_utf8(text).ok()?;
+    let (page, row) = text.strip_prefix('(')?.strip_suffix(')')?.split_once(',')?;
+    Some((page.parse().ok()?, row.parse().ok()?))
+}

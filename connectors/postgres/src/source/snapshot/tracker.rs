@@ -1,0 +1,100 @@
+//! Progress reporting for the initial snapshot.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use hermod_connectors_kit::connection::message_queue::PositionedMessages;
+use hermod_sdk::SnapshotProgress;
+
+use crate::source::{
+    catalog::tables::PgSnapshotUnit,
+    position::{PgCdcOffset, PostgresSnapshotState},
+    progress::SnapshotProgressChannel,
+};
+
+/// Counts the rows of a snapshot and estimates the total from the pages read.
+pub(crate) struct PgSnapshotTracker<'a> {
+    sender: &'a SnapshotProgressChannel,
+    progress: SnapshotProgress,
+    /// OID of each leaf table with the number of pages before it, in snapshot order.
+    start_pages: Vec<(u32, u64)>,
+    /// Total number of pages.
+    pages: u64,
+    /// Pages that were read before the snapshot was resumed.
+    resumed_pages: u64,
+    rows: u64,
+}
+
+impl<'a> PgSnapshotTracker<'a> {
+    pub(crate) fn new(
+        sender: &'a SnapshotProgressChannel,
+        units: &[PgSnapshotUnit],
+        state: &PostgresSnapshotState,
+    ) -> Self {
+        let mut pages = 0;
+        let start_page = |unit: &PgSnapshotUnit| {
+            let before = pages;
+            pages += u64::from(unit.pages);
+            (unit.leaf, before)
+        };
+        let start_pages: Vec<_> = units.iter().map(start_page).collect();
+        let mut progress = SnapshotProgress::default();
+        progress.tables = units.len() as u64;
+        let now = SystemTime::now().duration_since(UNIX_EPOCH);
+        progress.began_ms = now.map_or(0, |now| now.as_millis() as i64);
+        let mut tracker = Self {
+            sender,
+            progress,
+            start_pages,
+            pages,
+            resumed_pages: 0,
+            rows: 0,
+        };
+        tracker.resumed_pages = tracker.read_up_to(state.table, state.page);
+        tracker.publish(tracker.resumed_pages);
+        tracker
+    }
+
+    /// Counts emitted rows.
+    pub(crate) fn count(&mut self, steps: &PositionedMessages<PgCdcOffset>) {
+        self.rows += steps.len() as u64;
+        if let Some(PgCdcOffset::Snapshot(offset)) = steps.last_position() {
+            let pages_read = self.read_up_to(offset.table, offset.page);
+            self.publish(pages_read);
+        }
+    }
+
+    /// Returns the number of pages before the given one, and updates the number of completed
+    /// tables.
+    fn read_up_to(&mut self, table: u32, page: u32) -> u64 {
+        let done = self.start_pages.partition_point(|(leaf, _)| *leaf < table);
+        self.progress.tables_done = done as u64;
+        let before = self
+            .start_pages
+            .get(done)
+            .map_or(self.pages, |(_, before)| *before);
+        (before + u64::from(page)).min(self.pages)
+    }
+
+    fn publish(&self, pages_read: u64) {
+        let mut progress = self.progress.clone();
+        // Assume that pages read before resuming had the same row density as those read in this
+        // run.
+        let pages_this_run = pages_read.saturating_sub(self.resumed_pages).max(1);
+        let estimate_rows = |pages: u64| {
+            (u128::from(self.rows) * u128::from(pages) / u128::from(pages_this_run)) as u64
+        };
+        progress.rows_done = self.rows + estimate_rows(self.resumed_pages);
+        // There is no estimate until one page has been read completely.
+        if pages_read > self.resumed_pages {
+            progress.rows = estimate_rows(self.pages).max(progress.rows_done);
+        }
+        self.sender.send_replace(Some(progress));
+    }
+}
+
+/// Clears the progress when the snapshot completes or fails.
+impl Drop for PgSnapshotTracker<'_> {
+    fn drop(&mut self) {
+        self.sender.send_replace(None);
+    }
+}

@@ -1,0 +1,197 @@
+//! The WAL receiver: reads the replication stream and sends standby status updates, which let the
+//! server release WAL.
+//!
+//! It runs in its own task, so status updates continue while decoding, storage or delivery is
+//! blocked.
+
+use std::{sync::Arc, time::Duration};
+
+use bytes::{BufMut as _, Bytes, BytesMut};
+use hermod_sdk::{ConnectorError, ErrorKind};
+use postgres_protocol::message::frontend;
+use tokio::time::{Instant, MissedTickBehavior, interval};
+
+use crate::source::{
+    client::{connection::PgWireConnection, error::PgWireError},
+    codec::pgoutput::{ReplicationMessage, parse_replication_message},
+    position::lsn::Lsn,
+    progress::ReplicationProgress,
+    queue::ByteQueueSender,
+};
+
+/// Interval between status updates. By default, the server disconnects after 60 s without one.
+const STATUS_INTERVAL: Duration = Duration::from_secs(10);
+/// Interval at which the durable LSN is checked for progress to report.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// Idle time after which a reply is requested. After twice this time, the server is considered
+/// dead.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A chunk of the replication stream: complete frames in wire format.
+pub(crate) type FrameChunkResult = Result<Bytes, ConnectorError>;
+
+/// Forwards frames until the stream ends or the receiver is dropped.
+pub(crate) async fn run(
+    mut connection: PgWireConnection,
+    progress: Arc<ReplicationProgress>,
+    frames: ByteQueueSender<FrameChunkResult>,
+) {
+    if let Err(error) = forward_frames(&mut connection, &progress, &frames).await {
+        // Ignore the send error if the receiver is gone.
+        frames.send(Err(error.into()), 0).await.ok();
+    }
+}
+
+async fn forward_frames(
+    connection: &mut PgWireConnection,
+    progress: &ReplicationProgress,
+    frames: &ByteQueueSender<FrameChunkResult>,
+) -> Result<(), PgWireError> {
+    // Frames may have arrived together with the response that started the stream, and no more data
+    // may follow.
+    let first = connection.take_frames();
+    let mut must_reply = scan_keepalives(&first, progress);
+    let mut pending = Some(first).filter(|first| !first.is_empty());
+    let mut ticker = interval(POLL_INTERVAL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut reported_lsn, mut reported_at, mut received_at) =
+        (Lsn(0), Instant::now(), Instant::now());
+    let mut reply_requested = false;
+    loop {
+        tokio::select! {
+            permit = frames.reserve(pending.as_ref().map_or(0, Bytes::len)), if pending.is_some() => match (permit, pending.take()) {
+                (Ok(permit), Some(bytes)) => permit.send(Ok(bytes)),
+                _ => return shut_down(connection, progress).await,
+            },
+            filled = connection.fill(), if pending.is_none() => {
+                filled?;
+                (received_at, reply_requested) = (Instant::now(), false);
+                let complete = connection.take_frames();
+                must_reply |= scan_keepalives(&complete, progress);
+                pending = Some(complete).filter(|complete| !complete.is_empty());
+            }
+            _ = ticker.tick() => {}
+            () = progress.changed.notified() => {}
+        }
+        if progress.is_stopping() || frames.is_closed() {
+            return shut_down(connection, progress).await;
+        }
+        // The socket is not read under backpressure, so that time does not count as idle.
+        if pending.is_some() {
+            received_at = Instant::now();
+        }
+        let idle_time = received_at.elapsed();
+        if idle_time > 2 * IDLE_TIMEOUT {
+            let message = "the server has not responded for 60 s";
+            return Err(std::io::Error::new(std::io::ErrorKind::TimedOut, message).into());
+        }
+        let request_reply = idle_time > IDLE_TIMEOUT && !reply_requested;
+        if must_reply
+            || request_reply
+            || progress.durable() > reported_lsn
+            || reported_at.elapsed() >= STATUS_INTERVAL
+        {
+            must_reply = false;
+            (reported_lsn, reported_at) = (progress.durable(), Instant::now());
+            reply_requested |= request_reply;
+            connection
+                .send(&status_update(progress, request_reply))
+                .await?;
+        }
+    }
+}
+
+/// Records the LSN of any keepalive in `frames`. Returns whether the server requested a reply.
+fn scan_keepalives(frames: &[u8], progress: &ReplicationProgress) -> bool {
+    let mut wants_reply = false;
+    for (tag, body) in BackendFrameIter(frames) {
+        if tag == b'd'
+            && body.first() == Some(&b'k')
+            && let Ok(ReplicationMessage::Keepalive {
+                end,
+                wants_reply: requested,
+            }) = parse_replication_message(body)
+        {
+            progress.advance_received(end);
+            wants_reply |= requested;
+        }
+    }
+    wants_reply
+}
+
+/// Builds a standby status update with the received and durable LSNs. Each is set explicitly: a
+/// library that fills in missing ones would let the server discard rows that are still in flight.
+///
+/// Source: PostgreSQL manual, "Streaming Replication Protocol", standby status update.
+fn status_update(progress: &ReplicationProgress, request_reply: bool) -> BytesMut {
+    let durable = progress.durable();
+    let mut message = BytesMut::with_capacity(39);
+    message.put_u8(b'd');
+    message.put_u32(4 + 34);
+    message.put_u8(b'r');
+    message.put_u64(progress.received().max(durable).0);
+    message.put_u64(durable.0);
+    message.put_u64(durable.0);
+    // The timestamp is informational only.
+    message.put_u64(0);
+    message.put_u8(u8::from(request_reply));
+    message
+}
+
+/// Sends a final status update and waits for the server to close the session. The caller that
+/// closes the source applies the timeout.
+///
+/// Source: `ProcessRepliesIfAny` in PostgreSQL's `walsender.c`, which processes both messages in
+/// order and exits on the second.
+async fn shut_down(
+    connection: &mut PgWireConnection,
+    progress: &ReplicationProgress,
+) -> Result<(), PgWireError> {
+    let mut last = status_update(progress, false);
+    frontend::terminate(&mut last);
+    connection.send(&last).await?;
+    // Closing a socket with unread data resets it, and a server that is still sending would exit
+    // before reading the status update.
+    while connection.fill().await.is_ok() {
+        connection.take_frames();
+    }
+    Ok(())
+}
+
+/// Returns the error for a stream that the server has ended.
+pub(crate) fn stream_ended() -> ConnectorError {
+    let message = "PostgreSQL ended the replication stream; the server is shutting down, or the slot was dropped";
+    ConnectorError::new(ErrorKind::Unavailable, message)
+}
+
+/// Iterates over complete frames as `(tag, body)`.
+pub(crate) struct BackendFrameIter<'a>(pub(crate) &'a [u8]);
+
+impl<'a> Iterator for BackendFrameIter<'a> {
+    type Item = (u8, &'a [u8]);
+
+    #[inline]
+    fn next(&mut self) -> Option<Self::Item> {
+        let ([tag, length @ ..], _) = self.0.split_first_chunk::<5>()?;
+        let length = u32::from_be_bytes(*length) as usize;
+        let (frame, rest) = self.0.split_at_checked(1 + length)?;
+        self.0 = rest;
+        Some((*tag, frame.get(5..)?))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn case_pg22_reports_received_and_durable_lsn_separately() {
+        let progress = ReplicationProgress::starting_at(Lsn(100));
+        progress.advance_received(Lsn(900));
+        let status = status_update(&progress, false);
+        assert_eq!(status.len(), 39);
+        let lsn_at =
+            |offset: usize| u64::from_be_bytes(status[offset..offset + 8].try_into().unwrap());
+        assert_eq!((lsn_at(6), lsn_at(14), lsn_at(22)), (900, 100, 100));
+    }
+}

@@ -1,0 +1,324 @@
+//! Runs a CDC session: acquires the slot, takes the initial snapshot, then streams changes.
+
+use std::{sync::Arc, time::Duration};
+
+use hermod_sdk::{ConnectorError, ErrorKind};
+use tokio::{task::JoinSet, time::sleep};
+
+use super::{decoder::PgoutputDecoder, receiver};
+use crate::{
+    quote::{literal, name},
+    source::{
+        PostgresSnapshot,
+        catalog::PgCatalog,
+        client::{auth::PgSessionMode, connect::PgCdcEndpoint, connection::PgWireConnection},
+        error::with_drop_slot_hint,
+        output::{CdcStopReason, PgCdcOutput},
+        position::{PostgresCdcPosition, PostgresSlot, PostgresSnapshotState, lsn::Lsn},
+        progress::{ReplicationProgress, SnapshotProgressChannel},
+        queue::queue,
+        slot::{self, PgSystemInfo},
+        snapshot::{
+            incremental::{self, ResnapshotChannels},
+            initial::{self, InitialSnapshotPlan},
+        },
+    },
+};
+
+/// Capacity of the queue in front of the decoder, in chunks of 256 KiB and in bytes.
+const QUEUE_CHUNKS: usize = 8;
+const QUEUE_BYTES: u32 = 4 << 20;
+/// Number of attempts to acquire a slot that another session is using, and the delay between them.
+const ACQUIRE_ATTEMPTS: u32 = 50;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// The resolved settings of a CDC session.
+#[derive(Clone)]
+pub(crate) struct PgReplicationTask {
+    pub(crate) endpoint: PgCdcEndpoint,
+    pub(crate) slot: String,
+    pub(crate) publication: String,
+    pub(crate) snapshot: PostgresSnapshot,
+    /// Whether the initial snapshot replaces previously captured data.
+    pub(crate) replaces: bool,
+    pub(crate) sessions: usize,
+    pub(crate) is_failover: bool,
+    pub(crate) idle_interval: Duration,
+    /// Whether heartbeats are enabled.
+    pub(crate) has_heartbeat: bool,
+    pub(crate) retained_bytes_max: u64,
+    /// Distinguishes this run's watermarks from all others.
+    pub(crate) run_id: String,
+}
+
+/// An acquired slot, with the snapshot for reading the rows that predate it.
+pub(crate) struct AcquiredSlot {
+    connection: PgWireConnection,
+    pub(crate) position: PostgresCdcPosition,
+    database: String,
+    /// The LSN already confirmed to the server.
+    pub(crate) confirmed: Lsn,
+    /// The snapshot exported at the slot's consistent point. It is valid until the connection is
+    /// next used.
+    snapshot: Option<String>,
+}
+
+impl PgReplicationTask {
+    /// Finds the slot of a stored position and fails if changes are missing. Without a position,
+    /// adopts or creates the slot.
+    pub(crate) async fn acquire_slot(
+        &self,
+        position: Option<PostgresCdcPosition>,
+    ) -> Result<AcquiredSlot, ConnectorError> {
+        let mut connection = self.endpoint.connect(PgSessionMode::Replication).await?;
+        if connection.encoding() == "SQL_ASCII" {
+            let message = "CDC does not support the `SQL_ASCII` encoding, which leaves the meaning of text \
+             undefined; use a database in UTF8 or another defined encoding";
+            return Err(ConnectorError::new(ErrorKind::Auth, message));
+        }
+        let mut server = slot::identify(&mut connection).await?;
+        let existing = slot::find(&mut connection, &self.slot).await?;
+        if let Some(mut position) = position {
+            if server.system == *position.slot.system && server.timeline != position.timeline() {
+                server.fork_lsn =
+                    slot::find_fork_lsn(&mut connection, &server, position.timeline()).await?;
+            }
+            slot::check(existing.as_ref(), &server, &position)?;
+            position.promoted_to =
+                (server.timeline != position.slot.timeline).then_some(server.timeline);
+            return Ok(AcquiredSlot {
+                connection,
+                position,
+                confirmed: existing.map(|slot| slot.confirmed).unwrap_or_default(),
+                database: server.database,
+                snapshot: None,
+            });
+        }
+        // Without a stored position, start from the slot's confirmed LSN, never from the end of the
+        // WAL.
+        let (position, snapshot) = if let Some(existing) = existing {
+            if existing.plugin != "pgoutput" || existing.database != server.database {
+                let message = format!(
+                    "the slot `{}` was created for a different plugin or database (`{}` in \
+                     `{}`); choose another `slot_name`",
+                    self.slot, existing.plugin, existing.database
+                );
+                return Err(ConnectorError::new(ErrorKind::Auth, message));
+            }
+            let position = self.initial_position(&server, existing.confirmed);
+            slot::check(Some(&existing), &server, &position)?;
+            (position, None)
+        } else {
+            let (since, snapshot) =
+                slot::create(&mut connection, &self.slot, self.is_failover).await?;
+            (self.initial_position(&server, since), Some(snapshot))
+        };
+        Ok(AcquiredSlot {
+            connection,
+            confirmed: position.lsn,
+            position,
+            database: server.database,
+            snapshot,
+        })
+    }
+
+    fn initial_position(&self, server: &PgSystemInfo, since: Lsn) -> PostgresCdcPosition {
+        let takes_snapshot = self.replaces || self.snapshot != PostgresSnapshot::Never;
+        let copy = takes_snapshot.then(|| PostgresSnapshotState {
+            replaces: self.replaces,
+            ..PostgresSnapshotState::default()
+        });
+        PostgresCdcPosition {
+            slot: Arc::new(PostgresSlot {
+                system: (&*server.system).into(),
+                timeline: server.timeline,
+                slot: (&*self.slot).into(),
+                since,
+            }),
+            lsn: since,
+            copy,
+            ..PostgresCdcPosition::default()
+        }
+    }
+
+    /// Finishes the snapshot, then streams changes until the stream ends or the output is closed.
+    pub(crate) async fn run(
+        self,
+        acquired: AcquiredSlot,
+        mut output: PgCdcOutput,
+        progress: Arc<ReplicationProgress>,
+        requests: ResnapshotChannels,
+    ) {
+        match self
+            .snapshot_and_start(acquired, &mut output, &progress.snapshot)
+            .await
+        {
+            Ok((connection, catalog)) => {
+                let (frames, frames_rx) = queue(QUEUE_CHUNKS, QUEUE_BYTES);
+                let (chunk_reader, reader) = incremental::chunk_reader(
+                    self.run_id.clone(),
+                    requests,
+                    self.endpoint.clone(),
+                    catalog.with_new_session(),
+                    self.publication.clone(),
+                );
+                // Both are aborted when this task ends.
+                let (mut receiver_task, mut reader_task) = (JoinSet::new(), JoinSet::new());
+                let mut decoder =
+                    PgoutputDecoder::new(catalog, output, self.idle_interval, chunk_reader);
+                decoder.code_page = connection.code_page();
+                receiver_task.spawn(receiver::run(connection, progress, frames));
+                reader_task.spawn(reader.run());
+                decoder.run(frames_rx).await;
+                // The receiver shuts down once its frames are no longer consumed, and sends a final
+                // status update.
+                receiver_task.join_next().await;
+            }
+            Err(CdcStopReason::Error(error)) => {
+                output.fail(with_drop_slot_hint(error, &self.slot)).await
+            }
+            Err(CdcStopReason::OutputClosed) => {}
+        }
+    }
+
+    async fn snapshot_and_start(
+        &self,
+        acquired: AcquiredSlot,
+        output: &mut PgCdcOutput,
+        copying: &SnapshotProgressChannel,
+    ) -> Result<(PgWireConnection, PgCatalog), CdcStopReason> {
+        let mut connection = acquired.connection;
+        let mut catalog = PgCatalog::new(self.endpoint.clone(), acquired.database.into());
+        if acquired.position.copy.is_some() {
+            let snapshot = acquired.snapshot;
+            self.take_snapshot(snapshot, &mut catalog, (output, copying))
+                .await?;
+        }
+        let from = output.base().lsn;
+        self.start_streaming(&mut connection, from).await?;
+        Ok((connection, catalog))
+    }
+
+    async fn take_snapshot(
+        &self,
+        snapshot: Option<String>,
+        catalog: &mut PgCatalog,
+        (output, copying): (&mut PgCdcOutput, &SnapshotProgressChannel),
+    ) -> Result<(), CdcStopReason> {
+        let mut snapshot_session = self.endpoint.connect(PgSessionMode::Sql).await?;
+        let mut base = output.base().clone();
+        let is_resumed = snapshot.is_none();
+        let snapshot = if let Some(snapshot) = snapshot {
+            let txid_snapshot = read_txid_snapshot(&mut snapshot_session, &snapshot).await?;
+            if let Some(copy) = &mut base.copy {
+                copy.seen = txid_snapshot.into();
+            }
+            output.set_base(base.clone());
+            snapshot
+        } else {
+            let txid_snapshot = base.copy.as_ref().map(|copy| &*copy.seen);
+            export_resume_snapshot(&mut snapshot_session, txid_snapshot.unwrap_or_default()).await?
+        };
+        let plan = InitialSnapshotPlan {
+            endpoint: &self.endpoint,
+            publication: &self.publication,
+            snapshot: &snapshot,
+            sessions: self.sessions,
+            since: base.slot.since,
+            is_resumed,
+            progress: copying,
+        };
+        initial::run(&plan, catalog, output).await
+    }
+
+    /// Starts streaming. Waits for a previous consumer of the slot whose disconnect the server has
+    /// not noticed yet.
+    async fn start_streaming(
+        &self,
+        connection: &mut PgWireConnection,
+        from: Lsn,
+    ) -> Result<(), ConnectorError> {
+        let command = format!(
+            "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names {}, messages 'true')",
+            name(&self.slot),
+            literal(&name(&self.publication))
+        );
+        for _ in 0..ACQUIRE_ATTEMPTS {
+            match connection.start_stream(&command).await {
+                Err(error) if error.code() == Some("55006") => {
+                    // Consume the rest of the failed command before retrying.
+                    connection.wait_until_ready().await?;
+                    sleep(RETRY_DELAY).await;
+                }
+                started => return Ok(started?),
+            }
+        }
+        let message = format!(
+            "the slot `{}` is in use by another session; check that no other workflow or client is reading it",
+            self.slot
+        );
+        Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+}
+
+/// Returns the `txid_snapshot` of an exported snapshot, or an empty string if it is too long. In
+/// that case, a resumed snapshot rereads more rows.
+async fn read_txid_snapshot(
+    snapshot_session: &mut PgWireConnection,
+    snapshot: &str,
+) -> Result<String, ConnectorError> {
+    const BYTES_MAX: usize = 16 << 10;
+    let snapshot = literal(snapshot);
+    let sql = format!(
+        "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT {snapshot}; \
+         SELECT txid_current_snapshot(); COMMIT"
+    );
+    let rows = snapshot_session.query(&sql).await?;
+    let txid_snapshot = rows
+        .into_iter()
+        .flatten()
+        .flatten()
+        .next()
+        .unwrap_or_default();
+    Ok(if txid_snapshot.len() > BYTES_MAX {
+        String::new()
+    } else {
+        txid_snapshot
+    })
+}
+
+/// Exports and holds a snapshot that sees every transaction an earlier one saw.
+///
+/// A transaction that waits for a synchronous standby is already in the WAL, from which the earlier
+/// snapshot was built, but is not yet visible to other sessions.
+async fn export_resume_snapshot(
+    snapshot_session: &mut PgWireConnection,
+    txid_snapshot: &str,
+) -> Result<String, ConnectorError> {
+    loop {
+        let begin = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT pg_export_snapshot()";
+        let rows = snapshot_session.query(begin).await?;
+        let snapshot = rows
+            .into_iter()
+            .flatten()
+            .flatten()
+            .next()
+            .unwrap_or_default();
+        if txid_snapshot.is_empty() {
+            return Ok(snapshot);
+        }
+        let txid_snapshot = literal(txid_snapshot);
+        let missing = snapshot_session
+            .query(&format!(
+                "SELECT 1 FROM (SELECT txid_snapshot_xip(txid_current_snapshot()) UNION ALL SELECT generate_series( \
+                 txid_snapshot_xmax(txid_current_snapshot()), txid_snapshot_xmax({txid_snapshot}) - 1)) hidden (id) \
+                 WHERE txid_visible_in_snapshot(id, {txid_snapshot}) LIMIT 1"
+            ))
+            .await?;
+        if missing.is_empty() {
+            return Ok(snapshot);
+        }
+        snapshot_session.query("ROLLBACK").await?;
+        sleep(RETRY_DELAY).await;
+    }
+}

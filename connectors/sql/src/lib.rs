@@ -1,0 +1,15 @@
+//! Code shared by the SQL database connectors, and the SQLite connector.
+//!
+//! This crate is internal; programs use `hermod-connectors`.
+//!
+//! - [`sink`]: the generic SQL sink; [`query`]: the interface through which the `sql_query` source
+//!   reads a database. Each database implements both.
+//! - [`sqlite`]: their implementation for SQLite.
+//! - [`name`]: table names; [`tls_mode`]: libpq's TLS modes; [`hex`]: hex decoding.
+
+mod hex;
+pub mod name;
+pub mod query;
+pub mod sink;
+pub mod sqlite;
+pub mod tls_mode;

@@ -1,0 +1,198 @@
+//! Table names and table name templates.
+
+use std::fmt;
+
+use hermod_sdk::Message;
+
+/// A case-preserving table name with an optional schema, which MySQL calls a database.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct SqlTableName {
+    /// The schema, if the name is qualified.
+    pub schema: Option<String>,
+    /// The table's name, unquoted.
+    pub table: String,
+}
+
+/// Formats the name for display, without quoting.
+impl fmt::Display for SqlTableName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.schema {
+            Some(schema) => write!(f, "{schema}.{}", self.table),
+            None => f.write_str(&self.table),
+        }
+    }
+}
+
+impl SqlTableName {
+    /// Returns the name quoted for use in SQL.
+    pub fn quoted(&self, quoted: impl Fn(&str) -> String) -> String {
+        match &self.schema {
+            Some(schema) => format!("{}.{}", quoted(schema), quoted(&self.table)),
+            None => quoted(&self.table),
+        }
+    }
+}
+
+/// The name of a target table, optionally with placeholders that are filled from the message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TableNameTemplate {
+    schema: Option<String>,
+    table: String,
+}
+
+/// Placeholders that are filled from the message.
+const PLACEHOLDERS: [&str; 3] = ["{database}", "{schema}", "{table}"];
+
+impl TableNameTemplate {
+    /// Parses `table` or `schema.table`. Parts that contain dots must be double-quoted.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let invalid = || {
+            format!(
+                "`{text}` is not a valid table name; use `table` or `schema.table`, and \
+                 double-quote parts that contain dots; `{{schema}}` and `{{table}}` are replaced \
+                 with values from the message"
+            )
+        };
+        let (first, rest) = split_identifier(text).ok_or_else(invalid)?;
+        let route = match rest.strip_prefix('.').map(split_identifier) {
+            None if rest.is_empty() => Self {
+                schema: None,
+                table: first,
+            },
+            Some(Some((table, ""))) => Self {
+                schema: Some(first),
+                table,
+            },
+            _ => return Err(invalid()),
+        };
+        let parts = route.schema.iter().chain([&route.table]);
+        for part in parts {
+            let rest = PLACEHOLDERS.iter().fold(part.clone(), |rest, placeholder| {
+                rest.replace(placeholder, "")
+            });
+            if rest.contains(['{', '}']) {
+                return Err(format!(
+                    "`{part}` contains an unknown placeholder; the supported ones are `{}`",
+                    PLACEHOLDERS.join("`, `")
+                ));
+            }
+        }
+        Ok(route)
+    }
+
+    /// Returns whether all messages go to the same table.
+    pub fn is_fixed(&self) -> bool {
+        let mut parts = self.schema.iter().chain([&self.table]);
+        !parts.any(|part| part.contains('{'))
+    }
+
+    /// Returns the table name if it has no placeholders.
+    pub fn fixed(&self) -> Option<SqlTableName> {
+        self.is_fixed().then(|| SqlTableName {
+            schema: self.schema.clone(),
+            table: self.table.clone(),
+        })
+    }
+
+    /// Returns whether differently named source tables map to different target tables.
+    pub(crate) fn has_table(&self) -> bool {
+        let mut parts = self.schema.iter().chain([&self.table]);
+        parts.any(|part| part.contains("{table}"))
+    }
+
+    /// Returns whether the name has a schema.
+    pub(crate) fn has_schema(&self) -> bool {
+        self.schema.is_some()
+    }
+
+    /// Returns the schema of all target tables, if it is fixed.
+    pub fn schema(&self) -> Option<&str> {
+        self.schema
+            .as_deref()
+            .filter(|schema| !schema.contains('{'))
+    }
+
+    /// Renders the table name for a message.
+    pub fn render(&self, message: &Message) -> Result<SqlTableName, String> {
+        let render = |part: &String| {
+            let values = [&message.database, &message.schema, &message.table];
+            let substitutions = PLACEHOLDERS.iter().zip(values);
+            substitutions.fold(part.clone(), |part, (placeholder, value)| {
+                part.replace(placeholder, value)
+            })
+        };
+        let table = render(&self.table);
+        if table.is_empty() {
+            return Err(
+                "the message has no source table name; set `table` to a fixed name".to_owned(),
+            );
+        }
+        // Sources without schemas use the database's default schema.
+        let schema = self
+            .schema
+            .as_ref()
+            .map(render)
+            .filter(|schema| !schema.is_empty());
+        Ok(SqlTableName { schema, table })
+    }
+}
+
+/// Splits the first identifier off a dotted name.
+pub fn split_identifier(text: &str) -> Option<(String, &str)> {
+    let Some(quoted) = text.strip_prefix('"') else {
+        let end = text.find('.').unwrap_or(text.len());
+        let name = &text[..end];
+        let is_plain = !name.is_empty() && !name.contains(['"', '\0']) && name.trim() == name;
+        return is_plain.then(|| (name.to_owned(), &text[end..]));
+    };
+    let mut name = String::new();
+    let mut rest = quoted;
+    loop {
+        let end = rest.find('"')?;
+        name.push_str(&rest[..end]);
+        rest = &rest[end + 1..];
+        match rest.strip_prefix('"') {
+            Some(more) => {
+                name.push('"');
+                rest = more;
+            }
+            None => return (!name.is_empty() && !name.contains('\0')).then_some((name, rest)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn message(schema: &str, table: &str) -> Message {
+        let mut message = Message::new("1", "").with_table(table.to_owned());
+        message.schema = schema.to_owned().into();
+        message
+    }
+
+    #[test]
+    fn fills_placeholders_from_message() {
+        for (route, schema, table, expected) in [
+            ("{schema}.{table}", "shop", "orders", "shop.orders"),
+            ("{schema}.{table}", "", "orders", "orders"),
+            ("copy.{schema}_{table}", "shop", "a.b", "copy.shop_a.b"),
+            ("public.orders", "shop", "lines", "public.orders"),
+        ] {
+            let route = TableNameTemplate::parse(route).unwrap();
+            let name = route.render(&message(schema, table)).unwrap();
+            assert_eq!(name.to_string(), expected);
+        }
+        let route = TableNameTemplate::parse("{table}").unwrap();
+        assert!(route.render(&message("shop", "")).is_err());
+    }
+
+    #[test]
+    fn rejects_invalid_names_and_unknown_placeholders() {
+        for text in ["", "a.b.c", "{tabel}", "a.{schema", "a."] {
+            assert!(TableNameTemplate::parse(text).is_err(), "{text}");
+        }
+        assert!(TableNameTemplate::parse("a.b").unwrap().is_fixed());
+        assert!(!TableNameTemplate::parse("{schema}.b").unwrap().is_fixed());
+    }
+}

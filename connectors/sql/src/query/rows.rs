@@ -1,0 +1,202 @@
+//! Converts rows to messages.
+
+use std::{ops::Range, sync::Arc};
+
+use bytes::Bytes;
+use hermod_sdk::{Column, Message, Operation, RowMetadata, RowSchema, Text, fingerprint};
+
+use super::{cursor::SqlCursorValue, reader::SqlResultDescription};
+
+/// A row that was read.
+pub struct FetchedSqlRow {
+    /// The row as a message.
+    pub message: Message,
+    /// The values of its sort columns.
+    pub after: Vec<SqlCursorValue>,
+}
+
+/// Encodes rows as messages, one value at a time in column order.
+pub struct SqlRowEncoder {
+    /// Each column name as a JSON object key, including the colon.
+    labels: Vec<Box<[u8]>>,
+    shape: Arc<RowSchema>,
+    /// The template that every message is cloned from.
+    template: Message,
+    order: Vec<usize>,
+    key: Vec<usize>,
+    /// Whether a changed row keeps its sort key, so that only its values distinguish its versions.
+    hash_into_id: bool,
+    out: Vec<u8>,
+    value_ranges: Vec<Range<usize>>,
+    json_nulls: Vec<u16>,
+    after: Vec<Option<SqlCursorValue>>,
+    /// The first column of the current row that is not valid UTF-8.
+    invalid: Option<Text>,
+    rows: Vec<FetchedSqlRow>,
+    bytes: usize,
+}
+
+impl SqlRowEncoder {
+    /// `key` and `order` are column indexes. Set `hash_into_id` if the sort key does not reveal
+    /// that a row has changed.
+    pub fn new(
+        description: &SqlResultDescription,
+        key: Vec<usize>,
+        order: Vec<usize>,
+        hash_into_id: bool,
+    ) -> Self {
+        let mut columns = description.columns.clone();
+        for (at, column) in columns.iter_mut().enumerate() {
+            column.key = key.contains(&at);
+            column.nullable &= !column.key;
+        }
+        let shape = RowSchema::new(columns);
+        let label = |column: &Column| {
+            // Serializing a string cannot fail.
+            let name = serde_json::to_vec(&*column.name).unwrap_or_default();
+            [&name, &b":"[..]].concat().into()
+        };
+        let mut message = Message::new(Text::new(), hermod_sdk::Payload::absent())
+            .with_operation(Operation::Snapshot)
+            .with_table(description.table.clone())
+            .with_row(RowMetadata::new(Arc::clone(&shape)));
+        message.database = description.database.clone();
+        message.schema = description.schema.clone();
+        Self {
+            labels: description.columns.iter().map(label).collect(),
+            after: vec![None; order.len()],
+            shape,
+            template: message,
+            order,
+            key,
+            hash_into_id,
+            out: Vec::new(),
+            value_ranges: Vec::new(),
+            json_nulls: Vec::new(),
+            invalid: None,
+            rows: Vec::new(),
+            bytes: 0,
+        }
+    }
+
+    /// Adds NULL as the value of the next column.
+    pub fn null(&mut self) {
+        self.push_value(
+            || None,
+            |out| {
+                out.extend_from_slice(b"null");
+                false
+            },
+        );
+    }
+
+    /// Writes the next value as JSON. `write` returns whether it wrote JSON `null`, as distinct
+    /// from SQL NULL.
+    pub fn value(
+        &mut self,
+        cursor_value: impl FnOnce() -> SqlCursorValue,
+        write: impl FnOnce(&mut Vec<u8>) -> bool,
+    ) {
+        self.push_value(|| Some(cursor_value()), write);
+    }
+
+    fn push_value(
+        &mut self,
+        cursor_value: impl FnOnce() -> Option<SqlCursorValue>,
+        write: impl FnOnce(&mut Vec<u8>) -> bool,
+    ) {
+        let at = self.value_ranges.len();
+        self.out.push(if at == 0 { b'{' } else { b',' });
+        if let Some(label) = self.labels.get(at) {
+            self.out.extend_from_slice(label);
+        }
+        if let Some(sort_index) = self.order.iter().position(|column| *column == at) {
+            self.after[sort_index] = cursor_value();
+        }
+        let start = self.out.len();
+        if write(&mut self.out) {
+            self.json_nulls.push(at as u16);
+        }
+        self.value_ranges.push(start..self.out.len());
+    }
+
+    /// Records that the next value is not valid UTF-8, which makes the row a dead letter (I13).
+    /// Returns `false` for a sort column, because no position could be stored after such a row.
+    pub(crate) fn mark_invalid(&mut self, column: &Column) -> bool {
+        self.invalid.get_or_insert_with(|| column.name.clone());
+        !self.order.contains(&self.value_ranges.len())
+    }
+
+    /// Finishes the current row.
+    pub fn finish_row(&mut self) {
+        if self.value_ranges.is_empty() {
+            self.out.push(b'{');
+        }
+        self.out.push(b'}');
+        let after: Vec<_> = self.after.iter_mut().filter_map(Option::take).collect();
+        let mut message = self.template.clone();
+        message.key = self.key();
+        message.id = self.id(&after);
+        if !self.json_nulls.is_empty() {
+            let row = RowMetadata::new(Arc::clone(&self.shape));
+            message.set_row(Some(row.with_json_nulls(self.json_nulls.drain(..))));
+        }
+        if let Some(column) = self.invalid.take() {
+            let reason = format!(
+                "cannot read row `{}`: column `{column}` is not valid UTF-8",
+                message.id
+            );
+            message = message.with_unreadable(reason);
+        }
+        self.value_ranges.clear();
+        self.bytes += self.out.len();
+        message.payload = std::mem::take(&mut self.out).into();
+        self.rows.push(FetchedSqlRow { message, after });
+    }
+
+    /// Returns the rows encoded since the last call, and their size in bytes.
+    pub fn take(&mut self) -> (Vec<FetchedSqlRow>, usize) {
+        let bytes = std::mem::take(&mut self.bytes);
+        (std::mem::take(&mut self.rows), bytes)
+    }
+
+    /// Returns the message key: the value of the key column, or a JSON array for a composite key.
+    fn key(&self) -> Option<Bytes> {
+        let value = |at: &usize| &self.out[self.value_ranges[*at].clone()];
+        match &self.key[..] {
+            [] => None,
+            [only] => Some(match value(only) {
+                // The value was just written as JSON, so it parses.
+                quoted @ [b'"', ..] => {
+                    let text: String = serde_json::from_slice(quoted).unwrap_or_default();
+                    text.into()
+                }
+                plain => Bytes::copy_from_slice(plain),
+            }),
+            multiple => {
+                let values: Vec<_> = multiple.iter().map(value).collect();
+                Some([&b"["[..], &values.join(&b','), b"]"].concat().into())
+            }
+        }
+    }
+
+    /// Returns an ID that is the same whenever the unchanged row is read again: its sort key, plus
+    /// a hash of its values if the sort key does not change with them.
+    fn id(&self, after: &[SqlCursorValue]) -> Text {
+        let mut id = self.template.table.to_string();
+        if !id.is_empty() {
+            id.push(':');
+        }
+        match after {
+            [only] => id.push_str(only.text()),
+            multiple => {
+                let texts: Vec<_> = multiple.iter().map(SqlCursorValue::text).collect();
+                id.push_str(&serde_json::to_string(&texts).unwrap_or_default());
+            }
+        }
+        if self.hash_into_id {
+            id.push_str(&format!(":{:016x}", fingerprint(&self.out)));
+        }
+        id.into()
+    }
+}

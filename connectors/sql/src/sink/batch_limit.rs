@@ -1,0 +1,103 @@
+//! Halves the batch size after a write times out.
+//!
+//! Without this, a slow table or a lock could block a batch forever, because every retry would
+//! write all of it.
+
+use hermod_connectors_kit::outcome::seq_group_end;
+use hermod_sdk::{Batch, BatchToken, RecordOutcome, SinkWriteResult};
+
+/// Maximum number of records to write at once, if limited.
+#[derive(Debug, Default)]
+pub struct AdaptiveBatchLimit(Option<usize>);
+
+impl AdaptiveBatchLimit {
+    /// Records that a batch timed out.
+    pub fn halve(&mut self, records: usize) {
+        let tried = self.0.map_or(records, |limit| limit.min(records));
+        self.0 = Some((tried / 2).max(1));
+    }
+
+    /// Records that this many records were written in time.
+    pub fn grow(&mut self, records: usize) {
+        self.0 = self.0.map(|limit| limit.max(2 * records));
+    }
+
+    /// Returns the prefix of a batch to write, if the batch exceeds the limit. Records that share a
+    /// sequence number are never split.
+    pub fn prefix(&self, batch: &Batch) -> Option<Batch> {
+        let limit = self.0.filter(|limit| *limit < batch.records.len())?;
+        let records: Vec<_> = batch.records.iter().collect();
+        let records = &batch.records[..seq_group_end(&records, limit - 1)];
+        if records.len() == batch.records.len() {
+            return None;
+        }
+        let last = records.last()?.seq;
+        let mut latest = records.iter().rev();
+        Some(Batch {
+            records: records.to_vec(),
+            token: BatchToken {
+                last,
+                position: latest.find_map(|record| record.message.position.clone()),
+                ..batch.token.clone()
+            },
+        })
+    }
+}
+
+/// Returns outcomes for `total` records when only a prefix of them was written.
+pub fn pad_outcomes(front: SinkWriteResult, written: usize, total: usize) -> SinkWriteResult {
+    let mut outcomes = match front {
+        SinkWriteResult::All => vec![RecordOutcome::Written; written],
+        SinkWriteResult::Each(outcomes) => outcomes,
+    };
+    let rest = RecordOutcome::Retry {
+        reason: "the batch timed out and is being written in smaller parts".to_owned(),
+        after: None,
+    };
+    outcomes.resize(total, rest);
+    SinkWriteResult::Each(outcomes)
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::{Message, SinkRecord};
+
+    use super::*;
+
+    fn batch(numbers: &[u64]) -> Batch {
+        let record = |seq: &u64| SinkRecord {
+            seq: *seq,
+            message: Message::new("x", "1"),
+        };
+        Batch {
+            records: numbers.iter().map(record).collect(),
+            token: BatchToken {
+                stream: "s".into(),
+                epoch: 1,
+                first: 1,
+                last: 90,
+                position: None,
+            },
+        }
+    }
+
+    #[test]
+    fn batch_is_halved_after_each_timeout_and_grows_back() {
+        let (whole, mut limit) = (
+            batch(&[1, 2, 3, 3, 3, 4, 5, 6]),
+            AdaptiveBatchLimit::default(),
+        );
+        assert!(limit.prefix(&whole).is_none());
+        let mut fronts = Vec::new();
+        for _ in 0..4 {
+            limit.halve(whole.records.len());
+            let front = limit.prefix(&whole).unwrap();
+            fronts.push((front.records.len(), front.token.last));
+        }
+        assert_eq!(fronts, [(5, 3), (2, 2), (1, 1), (1, 1)]);
+        for records in [1, 2, 4] {
+            limit.grow(records);
+        }
+        assert!(limit.prefix(&whole).is_none());
+    }
+}

@@ -1,0 +1,199 @@
+//! Bisects a batch to find the record that the server rejects.
+
+use std::ops::Range;
+
+use async_trait::async_trait;
+use hermod_connectors_kit::outcome::{
+    RejectedSqlRecord, TransactionProgress, seq_group_end, seq_group_start,
+};
+use hermod_sdk::SinkRecord;
+
+use super::{
+    error::{AmbiguousSqlError, SqlRowRejection, SqlTransactionError},
+    fault::FaultAttribution,
+};
+
+/// Number of rows after the rejected one to try in search of one that succeeds.
+const LOOK_AHEAD: usize = 8;
+
+/// A batch's open transaction, in which rows are written one range at a time.
+#[async_trait]
+pub trait BisectTransaction: Send {
+    /// Returns the number of rows.
+    fn len(&self) -> usize;
+
+    /// Runs a statement without parameters.
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
+
+    /// Creates a named savepoint.
+    async fn savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError> {
+        self.execute(&format!("SAVEPOINT {name}")).await
+    }
+
+    /// Releases a savepoint, keeping the changes made since.
+    async fn release_savepoint(&mut self, name: &'static str) -> Result<(), SqlTransactionError> {
+        self.execute(&format!("RELEASE SAVEPOINT {name}")).await
+    }
+
+    /// Rolls back to a savepoint and releases it.
+    async fn rollback_to_savepoint(
+        &mut self,
+        name: &'static str,
+    ) -> Result<(), SqlTransactionError> {
+        let rollback = format!("ROLLBACK TO SAVEPOINT {name}");
+        self.execute(&rollback).await?;
+        self.release_savepoint(name).await
+    }
+
+    /// Writes a range of rows.
+    async fn write_range(&mut self, part: Range<usize>) -> Result<(), SqlTransactionError>;
+
+    /// Runs the statements that would write the given row, but with no rows.
+    async fn write_empty(&mut self, like: usize) -> Result<(), SqlTransactionError>;
+
+    /// Returns whether two rows perform the same operation on the same table.
+    fn is_same_operation(&self, one: usize, other: usize) -> bool;
+
+    /// Returns whether a row is supposed to supply a column. Always true for a column of another
+    /// table.
+    fn supplies_column(&self, row: usize, table: &str, column: &str) -> bool;
+}
+
+/// Writes all rows before the sequence number of the first rejected row. Returns `None` if no row
+/// is rejected individually.
+///
+/// Bisects the suspect range. A half that succeeds is kept, so each row is sent only a few times,
+/// and the transaction ends up holding the rows before the rejected one. Records that share a
+/// sequence number are never split.
+pub async fn bisect(
+    transaction: &mut dyn BisectTransaction,
+    records: &[&SinkRecord],
+    attribution: &mut FaultAttribution,
+) -> Result<Option<TransactionProgress>, SqlTransactionError> {
+    let (mut done, mut suspected) = (0, transaction.len());
+    while done < transaction.len() {
+        if done == suspected {
+            suspected = transaction.len();
+        }
+        let first = seq_group_end(records, done);
+        let middle = seq_group_end(records, done + (suspected - done - 1) / 2);
+        let end = if middle < suspected { middle } else { first };
+        match try_write_range(transaction, done..end).await? {
+            None => done = end,
+            Some(rejection) if end == first => {
+                let (index, rejection) =
+                    find_rejected_row(transaction, done..end, rejection).await?;
+                let reason = rejection.reason.clone();
+                attribute_fault(transaction, records, index, rejection, attribution).await?;
+                return Ok(Some(TransactionProgress {
+                    count: done,
+                    rejected: Some(RejectedSqlRecord { index, reason }),
+                }));
+            }
+            Some(_) => suspected = end,
+        }
+    }
+    Ok(None)
+}
+
+/// Finds the rejected row among those that share a sequence number, and rolls all of them back.
+async fn find_rejected_row(
+    transaction: &mut dyn BisectTransaction,
+    range: Range<usize>,
+    group_rejection: SqlRowRejection,
+) -> Result<(usize, SqlRowRejection), SqlTransactionError> {
+    let mut found = (range.end - 1, group_rejection);
+    if range.len() == 1 {
+        return Ok(found);
+    }
+    transaction.savepoint("number").await?;
+    for index in range {
+        if let Some(rejection) = try_write_range(transaction, index..index + 1).await? {
+            found = (index, rejection);
+            break;
+        }
+    }
+    transaction.rollback_to_savepoint("number").await?;
+    Ok(found)
+}
+
+/// Writes a range of rows, or rolls the range back and returns the rejection.
+pub(crate) async fn try_write_range(
+    transaction: &mut dyn BisectTransaction,
+    range: Range<usize>,
+) -> Result<Option<SqlRowRejection>, SqlTransactionError> {
+    transaction.savepoint("part").await?;
+    let result = transaction.write_range(range).await;
+    release_or_rollback(transaction, result).await
+}
+
+async fn release_or_rollback(
+    transaction: &mut dyn BisectTransaction,
+    result: Result<(), SqlTransactionError>,
+) -> Result<Option<SqlRowRejection>, SqlTransactionError> {
+    match result {
+        Ok(()) => {
+            transaction.release_savepoint("part").await?;
+            Ok(None)
+        }
+        Err(SqlTransactionError::Rejected(rejection)) => {
+            transaction.rollback_to_savepoint("part").await?;
+            Ok(Some(rejection))
+        }
+        Err(failure) => Err(failure),
+    }
+}
+
+/// Returns an error if the table rather than the row is at fault.
+async fn attribute_fault(
+    transaction: &mut dyn BisectTransaction,
+    records: &[&SinkRecord],
+    index: usize,
+    rejection: SqlRowRejection,
+    attribution: &mut FaultAttribution,
+) -> Result<(), SqlTransactionError> {
+    let Some(mut ambiguous) = rejection.ambiguous else {
+        return Ok(());
+    };
+    if let Some((table, column)) = &ambiguous.null_column {
+        if transaction.supplies_column(index, table, column) {
+            return Ok(());
+        }
+        ambiguous = AmbiguousSqlError::unmapped_column(column);
+    }
+    transaction.savepoint("part").await?;
+    let result = transaction.write_empty(index).await;
+    if release_or_rollback(transaction, result).await?.is_some() {
+        return Err(ambiguous.to_error().into());
+    }
+    let any_succeeded = similar_row_succeeds(transaction, records, index).await?;
+    if attribution.is_row_at_fault(records[index].seq, ambiguous.is_row_level, any_succeeded) {
+        return Ok(());
+    }
+    Err(FaultAttribution::pause_error(&ambiguous).into())
+}
+
+/// Returns whether another row with the same operation succeeds: either an earlier one already
+/// written in this transaction, or a later one, which is tried and rolled back.
+async fn similar_row_succeeds(
+    transaction: &mut dyn BisectTransaction,
+    records: &[&SinkRecord],
+    index: usize,
+) -> Result<bool, SqlTransactionError> {
+    if (0..seq_group_start(records, index)).any(|at| transaction.is_same_operation(at, index)) {
+        return Ok(true);
+    }
+    let later = seq_group_end(records, index)..transaction.len();
+    let similar: Vec<_> = later
+        .filter(|at| transaction.is_same_operation(*at, index))
+        .collect();
+    for at in similar.into_iter().take(LOOK_AHEAD) {
+        transaction.savepoint("other").await?;
+        let rejection = try_write_range(transaction, at..at + 1).await?;
+        transaction.rollback_to_savepoint("other").await?;
+        if rejection.is_none() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,324 @@
+//! Coalesces changes into a few statements that have the same effect as applying the changes in
+//! order.
+//!
+//! Each key is reduced to one row, holding the last value written to each column since the last
+//! delete. Deletes run first, child tables before their parents, followed by writes, parents before
+//! children. Truncates use the same order as deletes. If this order violates a constraint, the
+//! batch is split into progressively smaller parts, and ultimately applied in its original order.
+//! If a key may appear in two equivalent forms, everything before the second form is written first.
+
+use std::{borrow::Cow, collections::HashMap, ptr};
+
+use super::{
+    change::{RowOperation, SqlRowChange},
+    key_normalization,
+    mapping::SqlTableMapping,
+    table::SqlTargetTable,
+    value::SqlRowCell,
+};
+
+/// The operation that one statement performs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SqlStatementKind {
+    /// Empties the table.
+    Truncate {
+        /// Whether identity and auto-increment counters restart.
+        restart: bool,
+    },
+    /// Deletes rows by key.
+    Delete,
+    /// Inserts rows.
+    Insert,
+    /// Inserts rows, or updates those with the same key.
+    Upsert,
+    /// Updates rows, then inserts those that do not exist. Used when a change lacks values that the
+    /// database may require.
+    Patch,
+    /// Updates existing rows.
+    Update,
+    /// Inserts new row versions and closes the previous ones.
+    AddVersion,
+    /// Closes the current row versions.
+    CloseVersion,
+}
+
+/// Rows of one table that are written with the same operation.
+#[derive(Clone, Debug)]
+pub struct SqlWriteStep<'a> {
+    /// The table to write to.
+    pub table: &'a SqlTargetTable,
+    /// What the statement does with the rows.
+    pub action: SqlStatementKind,
+    /// Indexes of the columns that the rows have values for.
+    pub columns: Vec<usize>,
+    /// Indexes of the columns that a new version inherits from the previous one.
+    pub(crate) inherited: Vec<usize>,
+    /// The rows, each with one cell per table column.
+    pub rows: Vec<Cow<'a, [SqlRowCell<'a>]>>,
+}
+
+/// Coalesces changes into steps. With `direct`, rows that are expected to be new use a plain
+/// insert, with no conflict handling.
+pub(crate) fn coalesce<'a>(
+    changes: &'a [Option<SqlRowChange<'a>>],
+    direct: bool,
+) -> Vec<SqlWriteStep<'a>> {
+    let mut steps = Vec::new();
+    let changes: Vec<&SqlRowChange<'a>> = changes.iter().flatten().collect();
+    let is_truncate =
+        |change: &&SqlRowChange<'_>| matches!(change.operation, RowOperation::Truncate { .. });
+    for part in changes.chunk_by(|one, next| is_truncate(one) == is_truncate(next)) {
+        if !is_truncate(&part[0]) {
+            coalesce_rows(part, direct, &mut steps);
+            continue;
+        }
+        let truncates = part.iter().filter_map(|change| match change.operation {
+            RowOperation::Truncate { restart } => Some(truncate_step(change, restart)),
+            _ => None,
+        });
+        let mut truncates = truncates.collect();
+        sort_by_foreign_keys(&mut truncates, |step| step.table);
+        steps.extend(truncates.into_iter().rev());
+    }
+    steps
+}
+
+/// Returns the step that truncates a table or, for a history table, closes all current versions.
+fn truncate_step<'a>(change: &'a SqlRowChange<'a>, restart: bool) -> SqlWriteStep<'a> {
+    let table: &SqlTargetTable = &change.mapping.table;
+    let mut step = SqlWriteStep {
+        table,
+        action: SqlStatementKind::Truncate { restart },
+        columns: Vec::new(),
+        inherited: Vec::new(),
+        rows: Vec::new(),
+    };
+    if let Some(versions) = &table.versions {
+        step.action = SqlStatementKind::CloseVersion;
+        step.columns.push(versions.from);
+        step.rows.push(Cow::Borrowed(&change.cells));
+    }
+    step
+}
+
+/// The net effect of all changes to one key.
+struct CoalescedRow<'a> {
+    key: Vec<u8>,
+    mapping: &'a SqlTableMapping,
+    cells: Cow<'a, [SqlRowCell<'a>]>,
+    /// Whether the existing row is deleted first.
+    is_deleted: bool,
+    /// Whether a row exists after the last change.
+    is_alive: bool,
+    is_new: bool,
+}
+
+/// The key that identifies the row of a change.
+struct RowChangeKey {
+    /// The key exactly as it appears in the message. Empty if the row is only ever inserted.
+    exact: Vec<u8>,
+    /// The normalized key, which is equal for all forms that the database may treat as the same
+    /// key.
+    normalized: Vec<u8>,
+}
+
+impl RowChangeKey {
+    fn from_change(change: &SqlRowChange<'_>) -> Self {
+        let table = &change.mapping.table;
+        let is_missing =
+            |at: &usize| matches!(change.cells[*at], SqlRowCell::Absent | SqlRowCell::Null);
+        let (mut exact, mut normalized) = (Vec::new(), Vec::new());
+        if !change.mapping.is_insert_only() && !table.key.iter().any(is_missing) {
+            for at in &table.key {
+                change.cells[*at].add_to_key(&mut exact);
+                // Delimit by length, because a value could contain any separator.
+                exact.extend_from_slice(&exact.len().to_be_bytes());
+                key_normalization::append_normalized(
+                    change.cells[*at],
+                    &table.columns[*at],
+                    &mut normalized,
+                );
+            }
+        }
+        Self { exact, normalized }
+    }
+}
+
+/// The changes to one table.
+struct TableChangeGroup<'a> {
+    table: &'a SqlTargetTable,
+    rows: Vec<CoalescedRow<'a>>,
+    /// Row indexes by normalized key.
+    index_by_key: HashMap<Vec<u8>, usize>,
+}
+
+fn coalesce_rows<'a>(
+    changes: &[&'a SqlRowChange<'a>],
+    direct: bool,
+    steps: &mut Vec<SqlWriteStep<'a>>,
+) {
+    let mut groups: Vec<TableChangeGroup<'a>> = Vec::new();
+    for change in changes {
+        let (table, key): (&SqlTargetTable, _) =
+            (&change.mapping.table, RowChangeKey::from_change(change));
+        let group = |groups: &[TableChangeGroup<'a>]| {
+            let mut groups = groups.iter();
+            groups.position(|group| ptr::eq(group.table, table))
+        };
+        // Two forms of a possibly equal key are written in sequence, so that the database decides
+        // whether they match. The same goes for two versions of one row.
+        if group(&groups).is_some_and(|at| groups[at].conflicts_with(&key)) {
+            flush_groups(std::mem::take(&mut groups), direct, steps);
+        }
+        let at = group(&groups).unwrap_or_else(|| {
+            groups.push(TableChangeGroup {
+                table,
+                rows: Vec::new(),
+                index_by_key: HashMap::new(),
+            });
+            groups.len() - 1
+        });
+        groups[at].add(change, key);
+    }
+    flush_groups(groups, direct, steps);
+}
+
+fn flush_groups<'a>(
+    mut groups: Vec<TableChangeGroup<'a>>,
+    direct: bool,
+    steps: &mut Vec<SqlWriteStep<'a>>,
+) {
+    sort_by_foreign_keys(&mut groups, |group| group.table);
+    for group in groups.iter_mut().rev() {
+        // Sort so that concurrent writers acquire locks in the same order.
+        group.rows.sort_by(|one, other| one.key.cmp(&other.key));
+        let deleted = group.rows.iter().filter(|row| row.is_deleted);
+        let rows: Vec<_> = deleted.map(|row| row.cells.clone()).collect();
+        if !rows.is_empty() {
+            let (mut action, mut columns) = (SqlStatementKind::Delete, group.table.key.clone());
+            if let Some(versions) = &group.table.versions {
+                action = SqlStatementKind::CloseVersion;
+                columns.push(versions.from);
+            }
+            steps.push(SqlWriteStep {
+                table: group.table,
+                action,
+                columns,
+                inherited: Vec::new(),
+                rows,
+            });
+        }
+    }
+    for group in groups {
+        group.emit_steps(direct, steps);
+    }
+}
+
+impl<'a> TableChangeGroup<'a> {
+    /// Returns whether the group has a row with a possibly equal key that cannot be merged with
+    /// this one.
+    fn conflicts_with(&self, key: &RowChangeKey) -> bool {
+        let found = self.index_by_key.get(&key.normalized);
+        let keeps_history = self.table.versions.is_some();
+        found.is_some_and(|at| keeps_history || self.rows[*at].key != key.exact)
+    }
+
+    fn add(&mut self, change: &'a SqlRowChange<'a>, key: RowChangeKey) {
+        let is_new = change.operation == RowOperation::Write { is_new: true };
+        let Some(at) = self.index_by_key.get(&key.normalized).copied() else {
+            if !key.exact.is_empty() {
+                self.index_by_key.insert(key.normalized, self.rows.len());
+            }
+            self.rows.push(CoalescedRow {
+                key: key.exact,
+                mapping: change.mapping,
+                cells: Cow::Borrowed(&change.cells),
+                is_deleted: change.operation == RowOperation::Delete,
+                is_alive: matches!(change.operation, RowOperation::Write { .. }),
+                is_new,
+            });
+            return;
+        };
+        let row = &mut self.rows[at];
+        match change.operation {
+            RowOperation::Delete => {
+                row.cells = Cow::Borrowed(&change.cells);
+                (row.is_deleted, row.is_alive) = (true, false);
+            }
+            RowOperation::Write { .. } if !row.is_alive => {
+                row.cells = Cow::Borrowed(&change.cells);
+                row.is_alive = true;
+            }
+            _ => {
+                for (cell, new) in row.cells.to_mut().iter_mut().zip(&change.cells) {
+                    if *new != SqlRowCell::Absent {
+                        *cell = *new;
+                    }
+                }
+            }
+        }
+        row.mapping = change.mapping;
+        // A delete suggests that the target may hold a row that never appeared in the log.
+        row.is_new &= !row.is_deleted;
+    }
+
+    fn emit_steps(self, direct: bool, steps: &mut Vec<SqlWriteStep<'a>>) {
+        let first = steps.len();
+        for row in self.rows {
+            if row.is_deleted && !row.is_alive {
+                continue;
+            }
+            let has = |at: usize| row.cells[at] != SqlRowCell::Absent;
+            let mut expected = row.mapping.expected.iter().enumerate();
+            let is_complete = expected.all(|(at, is_expected)| !is_expected || has(at));
+            let action = if self.table.versions.is_some() {
+                SqlStatementKind::AddVersion
+            } else if row.key.is_empty() || (direct && row.is_new && is_complete) {
+                SqlStatementKind::Insert
+            } else if !row.is_alive {
+                SqlStatementKind::Update
+            } else if is_complete {
+                SqlStatementKind::Upsert
+            } else {
+                SqlStatementKind::Patch
+            };
+            let inherited = row.mapping.inherited_columns(&row.cells);
+            let fits = |step: &&mut SqlWriteStep<'_>| {
+                step.action == action
+                    && step.inherited == inherited
+                    && (0..row.cells.len())
+                        .filter(|at| has(*at))
+                        .eq(step.columns.iter().copied())
+            };
+            if let Some(step) = steps[first..].iter_mut().find(fits) {
+                step.rows.push(row.cells);
+                continue;
+            }
+            steps.push(SqlWriteStep {
+                table: self.table,
+                action,
+                columns: (0..row.cells.len()).filter(|at| has(*at)).collect(),
+                inherited,
+                rows: vec![row.cells],
+            });
+        }
+    }
+}
+
+/// Sorts tables after the tables they reference, as far as cycles allow.
+fn sort_by_foreign_keys<T>(items: &mut Vec<T>, table: impl Fn(&T) -> &SqlTargetTable) {
+    let mut sorted = Vec::with_capacity(items.len());
+    while !items.is_empty() {
+        let has_unsorted_parent = |one: &T| {
+            let one = table(one);
+            let mut others = items.iter().map(&table);
+            others.any(|other| other.sql != one.sql && one.parents.contains(&other.sql))
+        };
+        let next = items
+            .iter()
+            .position(|one| !has_unsorted_parent(one))
+            .unwrap_or(0);
+        sorted.push(items.remove(next));
+    }
+    *items = sorted;
+}

@@ -1,0 +1,118 @@
+//! Configuration shared by the SQL sinks.
+
+use hermod_sdk::{Column, ColumnKind, OutputFormat, SinkCapabilities, TableEventKind};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::history::SqlHistory;
+use crate::name::TableNameTemplate;
+
+/// How messages are mapped to table rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SqlMapping {
+    /// Write each payload field to the column with the same name. Rows are identified by the
+    /// table's key.
+    Auto,
+    /// Write the message ID to the `id` column and the payload to the `data` column.
+    Document,
+}
+
+impl SqlMapping {
+    /// Returns the mapping to use when none is configured: `document` for a single fixed table,
+    /// otherwise `auto`.
+    #[doc(hidden)]
+    pub fn default_for(route: &TableNameTemplate) -> Self {
+        if route.is_fixed() {
+            Self::Document
+        } else {
+            Self::Auto
+        }
+    }
+}
+
+/// What to do when a row has a column that its table lacks.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SqlNewColumn {
+    /// Add the column to the table.
+    #[default]
+    Add,
+    /// Discard the column's values.
+    Ignore,
+    /// Pause the sink until the column is added manually.
+    Refuse,
+}
+
+/// How deletes are applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum SqlDelete {
+    /// Delete the row.
+    #[default]
+    Delete,
+    /// Leave the row unchanged.
+    Ignore,
+    /// Keep the row and set its `_deleted` column to true.
+    Mark,
+}
+
+/// Settings that control how messages become rows.
+#[derive(Clone, Debug)]
+pub struct SqlWriteSettings {
+    /// Selects the target table for each message.
+    pub route: TableNameTemplate,
+    /// How message fields map to columns.
+    pub mapping: SqlMapping,
+    /// Encoding of the `data` column in document mapping.
+    pub format: OutputFormat,
+    /// Columns of a document table.
+    pub document_columns: Vec<Column>,
+    /// Whether missing tables are created.
+    pub create_table: bool,
+    /// What to do with a field that has no column.
+    pub new_column: SqlNewColumn,
+    /// What to do with a delete.
+    pub on_delete: SqlDelete,
+    /// Whether deletes are rejected.
+    pub rejects_deletes: bool,
+    /// Whether rows are only ever inserted.
+    pub insert_only: bool,
+    /// Row history settings, if history is enabled.
+    pub history: Option<SqlHistory>,
+}
+
+impl SqlWriteSettings {
+    /// Returns the sink terms that follow from these settings.
+    pub fn terms(&self) -> SinkCapabilities {
+        if self.supports_truncate() {
+            SinkCapabilities::new().understanding(&[TableEventKind::Truncate])
+        } else {
+            SinkCapabilities::new()
+        }
+    }
+
+    /// Documents from several source tables may share one target table, with no way to tell which
+    /// of them a truncate should remove. For mapped rows, the sink detects shared tables through
+    /// their [`origins`](super::origins).
+    fn supports_truncate(&self) -> bool {
+        self.mapping == SqlMapping::Auto || self.route.has_table()
+    }
+
+    /// Returns whether a truncate at the source truncates the target table.
+    pub(crate) fn applies_truncate(&self) -> bool {
+        self.supports_truncate() && self.on_delete == SqlDelete::Delete
+    }
+
+    /// Returns the columns of a document table, given the type of its `data` column.
+    pub fn document_table_columns(kind: ColumnKind, native: &str) -> Vec<Column> {
+        let mut id = Column::new("id", ColumnKind::Text);
+        (id.key, id.nullable) = (true, false);
+        let mut data = Column::new("data", kind);
+        data.native = native.to_owned().into();
+        vec![id, data]
+    }
+}

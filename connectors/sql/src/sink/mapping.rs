@@ -1,0 +1,421 @@
+//! Maps message fields to table columns.
+
+use std::{borrow::Cow, fmt, sync::Arc};
+
+use bytes::Bytes;
+use hermod_sdk::{
+    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, TableEvent, Text,
+};
+use serde::de::{DeserializeSeed, Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
+
+use super::{
+    change::{RowOperation, SqlRowChange},
+    config::{SqlDelete, SqlMapping, SqlNewColumn, SqlWriteSettings},
+    history,
+    table::{self, ColumnWritability, SqlTargetTable},
+    value::SqlRowCell,
+};
+
+/// Name of the soft-delete column.
+pub(crate) const SOFT_DELETE_COLUMN: &str = "_deleted";
+
+/// The mapping from one row schema to one table.
+#[derive(Clone, Debug)]
+pub(crate) struct SqlTableMapping {
+    pub(crate) table: Arc<SqlTargetTable>,
+    fields: Vec<MappedField>,
+    /// For each table column, whether a complete row has a value for it.
+    pub(crate) expected: Vec<bool>,
+    kind: SqlMapping,
+    format: OutputFormat,
+    on_delete: SqlDelete,
+    soft_delete_column: Option<usize>,
+    rejects_deletes: bool,
+    insert_only: bool,
+    /// Policy for fields that a workflow added beyond the row schema. `None` if there is no row
+    /// schema.
+    extra_fields: Option<SqlNewColumn>,
+}
+
+#[derive(Clone, Debug)]
+struct MappedField {
+    name: Text,
+    column: Option<usize>,
+    kind: ColumnKind,
+}
+
+impl SqlTableMapping {
+    /// Maps the columns of a row schema or, without one, the fields that match a column name.
+    pub(crate) fn new(
+        table: Arc<SqlTargetTable>,
+        row_schema: Option<&RowSchema>,
+        settings: &SqlWriteSettings,
+    ) -> Self {
+        let written = |at: &usize| table.columns[*at].writability != ColumnWritability::Never;
+        let fields: Vec<_> = if let Some(row_schema) = row_schema {
+            let columns = row_schema.columns().iter();
+            let field = |column: &Column| MappedField {
+                name: column.name.clone(),
+                column: table.column_index(&column.name).filter(written),
+                kind: column.kind,
+            };
+            columns.map(field).collect()
+        } else {
+            let columns = table.columns.iter().enumerate();
+            let field = |(at, column): (usize, &table::SqlTableColumn)| MappedField {
+                name: column.spec.name.clone(),
+                column: Some(at).filter(written),
+                kind: ColumnKind::Other,
+            };
+            columns.map(field).collect()
+        };
+        let columns = table.columns.iter();
+        let mut expected: Vec<_> = columns.map(table::SqlTableColumn::is_required).collect();
+        if row_schema.is_some() {
+            for at in fields.iter().filter_map(|field| field.column) {
+                expected[at] = true;
+            }
+        }
+        let mark =
+            (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
+        Self {
+            fields,
+            expected,
+            kind: settings.mapping,
+            format: settings.format,
+            on_delete: settings.on_delete,
+            soft_delete_column: mark.flatten(),
+            rejects_deletes: settings.rejects_deletes,
+            insert_only: settings.insert_only,
+            extra_fields: row_schema.map(|_| settings.new_column),
+            table,
+        }
+    }
+
+    /// Returns whether rows are only ever inserted.
+    pub(crate) fn is_insert_only(&self) -> bool {
+        self.insert_only || self.table.key.is_empty()
+    }
+
+    /// Returns the columns that a new version inherits from the previous one: those that the source
+    /// omitted as unchanged, and those unknown to the source that have no default.
+    pub(crate) fn inherited_columns(&self, cells: &[SqlRowCell<'_>]) -> Vec<usize> {
+        let Some(versions) = &self.table.versions else {
+            return Vec::new();
+        };
+        let is_inherited = |at: &usize| {
+            let column = &self.table.columns[*at];
+            cells[*at] == SqlRowCell::Absent
+                && *at != versions.to
+                && column.writability != ColumnWritability::Never
+                && (self.expected[*at] || !column.has_default)
+        };
+        (0..cells.len()).filter(is_inherited).collect()
+    }
+
+    /// Returns whether any field maps to the given column.
+    pub(crate) fn fills(&self, at: usize) -> bool {
+        self.fields.iter().any(|field| field.column == Some(at))
+    }
+
+    /// Returns the part of a message that holds the row. For a delete, this may be the before
+    /// image.
+    pub(crate) fn body(&self, message: &Message) -> Bytes {
+        match &message.before {
+            _ if self.kind == SqlMapping::Document => self.format.body(message),
+            Some(before)
+                if message.operation == Operation::Delete && message.payload.is_empty() =>
+            {
+                before.clone()
+            }
+            _ => message.payload.bytes(),
+        }
+    }
+
+    /// Converts a message into a row change, or `None` if it has no effect. The error is the reason
+    /// for rejecting the message. Columns that should be added to the table are appended to
+    /// `missing_columns`.
+    pub(crate) fn decode_change<'a>(
+        &'a self,
+        message: &'a Message,
+        body: &'a [u8],
+        missing_columns: &mut Vec<Column>,
+    ) -> Result<Option<SqlRowChange<'a>>, String> {
+        let change = |act, cells| {
+            Ok(Some(SqlRowChange {
+                mapping: self,
+                operation: act,
+                cells,
+            }))
+        };
+        let is_delete = message.operation == Operation::Delete;
+        match message.table_event() {
+            Some(TableEvent::Truncate {
+                restart_identity, ..
+            }) => {
+                let restart = *restart_identity;
+                let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+                self.set_validity(message, &mut cells);
+                return match self.on_delete {
+                    SqlDelete::Delete => change(RowOperation::Truncate { restart }, cells),
+                    _ => Ok(None),
+                };
+            }
+            Some(_) => return Ok(None),
+            None if is_delete && self.on_delete == SqlDelete::Ignore => return Ok(None),
+            None => {}
+        }
+        // Only the key matters for a delete.
+        let missing_columns = Some(missing_columns).filter(|_| !is_delete);
+        let mut cells = self.cells(message, body, missing_columns)?;
+        let is_changed = is_delete
+            || (message.operation == Operation::Update && !self.insert_only)
+            || self.table.versions.is_some();
+        if is_changed {
+            self.check_key(is_delete, &cells)?;
+        }
+        if is_delete {
+            for (at, cell) in cells.iter_mut().enumerate() {
+                if !self.table.key.contains(&at) {
+                    *cell = SqlRowCell::Absent;
+                }
+            }
+        }
+        if let Some(mark) = self.soft_delete_column {
+            cells[mark] = SqlRowCell::Json(if is_delete { "true" } else { "false" });
+        }
+        self.set_validity(message, &mut cells);
+        let act = match (is_delete, self.on_delete) {
+            (true, SqlDelete::Mark) => RowOperation::SoftDelete,
+            (true, _) => RowOperation::Delete,
+            (false, _) => RowOperation::Write {
+                is_new: !is_changed,
+            },
+        };
+        change(act, cells)
+    }
+
+    /// Extracts the value of each column from a message.
+    fn cells<'a>(
+        &self,
+        message: &'a Message,
+        body: &'a [u8],
+        missing_columns: Option<&mut Vec<Column>>,
+    ) -> Result<Vec<SqlRowCell<'a>>, String> {
+        let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+        if self.kind == SqlMapping::Document {
+            for (at, column) in self.table.columns.iter().enumerate() {
+                cells[at] = match &*column.spec.name {
+                    "id" => SqlRowCell::Text(&message.id),
+                    "data" => SqlRowCell::Bytes(body),
+                    _ => SqlRowCell::Absent,
+                };
+            }
+        } else {
+            self.fill(body, &mut cells, missing_columns)?;
+            let row = message.row();
+            for at in row.map_or(&[][..], |row| row.json_nulls()) {
+                let field = self.fields.get(usize::from(*at));
+                // A workflow may have replaced or removed the value.
+                if let Some(column) = field.and_then(|field| field.column)
+                    && cells[column] == SqlRowCell::Null
+                {
+                    cells[column] = SqlRowCell::Document("null");
+                }
+            }
+        }
+        Ok(cells)
+    }
+
+    /// Sets the validity columns of a history table.
+    fn set_validity(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
+        if let Some(versions) = &self.table.versions {
+            cells[versions.from] = SqlRowCell::Time(history::change_time_ms(message));
+            cells[versions.to] = SqlRowCell::Absent;
+        }
+    }
+
+    fn check_key(&self, is_delete: bool, cells: &[SqlRowCell<'_>]) -> Result<(), String> {
+        let what = if is_delete { "a delete" } else { "an update" };
+        if is_delete && self.rejects_deletes {
+            return Err(format!(
+                "the message is {what}, which `operation_mode` does not allow"
+            ));
+        }
+        if self.table.key.is_empty() {
+            return Err(format!(
+                "the message is {what}, but table {} has no primary key to identify the row; to \
+                 fix this, run: ALTER TABLE {0} ADD PRIMARY KEY (...)",
+                self.table.sql
+            ));
+        }
+        let is_missing = |at: &&usize| matches!(cells[**at], SqlRowCell::Absent | SqlRowCell::Null);
+        match self.table.key.iter().find(is_missing) {
+            Some(at) => Err(format!(
+                "the message is {what} with no value for key column `{}`",
+                self.table.columns[*at].spec.name
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Parses the fields of a JSON object into the cells of their columns.
+    fn fill<'a>(
+        &self,
+        body: &'a [u8],
+        cells: &mut [SqlRowCell<'a>],
+        missing_columns: Option<&mut Vec<Column>>,
+    ) -> Result<(), String> {
+        let mut reader = serde_json::Deserializer::from_slice(body);
+        let visitor = RowCellsVisitor {
+            mapping: self,
+            cells,
+            missing_columns,
+        };
+        let read = visitor.deserialize(&mut reader).and_then(|()| reader.end());
+        read.map_err(|error| {
+            let what = if error.is_data() {
+                "must be a JSON object for its fields to be mapped to columns"
+            } else {
+                "is not valid JSON"
+            };
+            format!(
+                "payload {what} (line {}, column {})",
+                error.line(),
+                error.column()
+            )
+        })
+    }
+}
+
+struct RowCellsVisitor<'m, 'a> {
+    mapping: &'m SqlTableMapping,
+    cells: &'m mut [SqlRowCell<'a>],
+    missing_columns: Option<&'m mut Vec<Column>>,
+}
+
+impl<'a> RowCellsVisitor<'_, 'a> {
+    /// Handles a field that a workflow added to the row. It is not in the row schema, but the table
+    /// may have a column for it.
+    fn visit_extra_field(&mut self, name: &str, text: &'a str) {
+        let (table, policy) = (&self.mapping.table, self.mapping.extra_fields);
+        let Some(policy) = policy else { return };
+        if let Some(at) = table.column_index(name) {
+            let is_free = self.cells[at] == SqlRowCell::Absent;
+            if is_free && table.columns[at].writability != ColumnWritability::Never {
+                self.cells[at] = cell(text, ColumnKind::Other);
+            }
+        } else if let Some(missing_columns) = &mut self.missing_columns
+            && policy != SqlNewColumn::Ignore
+            && text != "null"
+        {
+            missing_columns.push(Column::new(name.to_owned(), infer_kind(text)));
+        }
+    }
+}
+
+fn cell(text: &str, kind: ColumnKind) -> SqlRowCell<'_> {
+    match (text, kind) {
+        ("null", _) => SqlRowCell::Null,
+        (text, ColumnKind::Bytes) => SqlRowCell::Base64(text),
+        (text, ColumnKind::Json) => SqlRowCell::Document(text),
+        (text, _) => SqlRowCell::Json(text),
+    }
+}
+
+/// Infers a column type from its first value.
+fn infer_kind(text: &str) -> ColumnKind {
+    match text.as_bytes().first() {
+        Some(b'"') => ColumnKind::Text,
+        Some(b't' | b'f') => ColumnKind::Boolean,
+        Some(b'{' | b'[') => ColumnKind::Json,
+        _ if text.parse::<i64>().is_ok() => ColumnKind::Integer,
+        _ => ColumnKind::Decimal,
+    }
+}
+
+impl<'a> DeserializeSeed<'a> for RowCellsVisitor<'_, 'a> {
+    type Value = ();
+
+    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
+        deserializer.deserialize_map(self)
+    }
+}
+
+impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON object")
+    }
+
+    fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<(), A::Error> {
+        // Fields usually arrive in row schema order.
+        let mut next = 0;
+        let fields = &self.mapping.fields[..];
+        while let Some(found) = map.next_key_seed(FieldNameSeed { fields, next })? {
+            let value: &'a RawValue = map.next_value()?;
+            match found {
+                FieldLookupResult::Field(at) => {
+                    next = at + 1;
+                    if let Some(column) = fields[at].column {
+                        self.cells[column] = cell(value.get(), fields[at].kind);
+                    }
+                }
+                FieldLookupResult::Extra(name) => self.visit_extra_field(&name, value.get()),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The result of looking up a payload key.
+enum FieldLookupResult<'a> {
+    /// The mapped field at this index.
+    Field(usize),
+    /// A key that is not a mapped field.
+    Extra(Cow<'a, str>),
+}
+
+/// Looks up a field's index by name.
+struct FieldNameSeed<'m> {
+    fields: &'m [MappedField],
+    next: usize,
+}
+
+impl<'a> DeserializeSeed<'a> for FieldNameSeed<'_> {
+    type Value = FieldLookupResult<'a>;
+
+    fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl<'a> Visitor<'a> for FieldNameSeed<'_> {
+    type Value = FieldLookupResult<'a>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a field name")
+    }
+
+    fn visit_borrowed_str<E>(self, name: &'a str) -> Result<Self::Value, E> {
+        let found = self.index_of(name).map(FieldLookupResult::Field);
+        Ok(found.unwrap_or(FieldLookupResult::Extra(Cow::Borrowed(name))))
+    }
+
+    fn visit_str<E>(self, name: &str) -> Result<Self::Value, E> {
+        let found = self.index_of(name).map(FieldLookupResult::Field);
+        Ok(found.unwrap_or_else(|| FieldLookupResult::Extra(Cow::Owned(name.to_owned()))))
+    }
+}
+
+impl FieldNameSeed<'_> {
+    fn index_of(&self, name: &str) -> Option<usize> {
+        let expected = self.fields.get(self.next);
+        if expected.is_some_and(|field| *field.name == *name) {
+            return Some(self.next);
+        }
+        self.fields.iter().position(|field| *field.name == *name)
+    }
+}

@@ -1,0 +1,265 @@
+//! Maintains the offset table in databases that are accessed through plain SQL text.
+
+use std::fmt::Write as _;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use hermod_connectors_kit::offset::{LockedSqlOffset, fenced, from_db_integer, to_db_integer};
+use hermod_sdk::{
+    Batch, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, SinkOwnership, Text,
+};
+
+use super::origins::TableOriginSet;
+use crate::hex::decode_hex;
+
+/// A result row with every value as text.
+pub type SqlTextRow = Vec<Option<String>>;
+
+/// A database client that runs plain SQL text.
+#[async_trait]
+pub trait SqlTextClient: Send {
+    /// Statement that starts a write transaction.
+    const BEGIN: &'static str;
+    /// Suffix that makes a SELECT lock its rows.
+    const LOCK: &'static str;
+    /// Suffix that makes an INSERT leave an existing row unchanged.
+    const ON_CONFLICT_IGNORE: &'static str;
+
+    /// Runs a statement and returns its rows, if any.
+    async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError>;
+
+    /// Quotes a string as a SQL literal.
+    fn literal(&self, text: &str) -> String;
+
+    /// Returns the name of the offset table.
+    fn offset_table_name(&self) -> &str;
+}
+
+fn sink_predicate(client: &impl SqlTextClient, cx: &SinkContext) -> String {
+    let (workflow, sink) = (client.literal(&cx.workflow), client.literal(&cx.sink));
+    format!("workflow = {workflow} AND sink = {sink}")
+}
+
+fn insert(client: &impl SqlTextClient, cx: &SinkContext, stream: &str, epoch: i64) -> String {
+    let names = [&*cx.workflow, &*cx.sink, stream].map(|name| client.literal(name));
+    format!(
+        "INSERT INTO {} (workflow, sink, stream, epoch) VALUES ({}, {epoch}) {}",
+        client.offset_table_name(),
+        names.join(", "),
+        on_conflict_ignore(client)
+    )
+}
+
+fn on_conflict_ignore<C: SqlTextClient>(_console: &C) -> &'static str {
+    C::ON_CONFLICT_IGNORE
+}
+
+fn integer(row: &SqlTextRow, at: usize) -> Result<Option<i64>, ConnectorError> {
+    let text = row.get(at).and_then(Option::as_deref);
+    text.map(str::parse).transpose().map_err(|_| {
+        let message = "the offset table contains a value that is not an integer";
+        ConnectorError::new(ErrorKind::Corrupt, message)
+    })
+}
+
+/// Acquires the sink at the lease's epoch in one transaction, and returns the committed offset of
+/// each stream.
+pub async fn acquire<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+) -> Result<Vec<CommittedOffset>, ConnectorError> {
+    if cx.stream.is_empty() {
+        let message = "the stream name is empty, but the empty name is reserved for the fence row";
+        return Err(ConnectorError::new(ErrorKind::Internal, message));
+    }
+    let (offset_table, sink_filter) = (
+        client.offset_table_name().to_owned(),
+        sink_predicate(client, cx),
+    );
+    let epoch = to_db_integer(cx.epoch)?;
+    let stream = client.literal(&cx.stream);
+    client.query_as_text(C::BEGIN).await?;
+    // I5: lock the fence row first, so that two writers never raise epochs concurrently.
+    client.query_as_text(&insert(client, cx, "", 0)).await?;
+    let fence = format!(
+        "SELECT CAST(epoch AS CHAR) FROM {offset_table} WHERE {sink_filter} AND stream = ''{}",
+        C::LOCK
+    );
+    let rows = client.query_as_text(&fence).await?;
+    let fence = rows.first().map(|row| integer(row, 0)).transpose()?;
+    let fence = from_db_integer(fence.flatten().unwrap_or_default())?;
+    if fence > cx.epoch {
+        client.query_as_text("ROLLBACK").await?;
+        return Err(fenced("", fence, cx.epoch));
+    }
+    // An owner raises the epoch of all rows, including streams that other nodes are still writing.
+    let scope = match cx.tenure {
+        SinkOwnership::Owner => String::new(),
+        SinkOwnership::Drain => format!(" AND stream = {stream}"),
+    };
+    let bump_epoch = format!(
+        "UPDATE {offset_table} SET epoch = {epoch}, updated_at = CURRENT_TIMESTAMP WHERE {sink_filter}{scope} AND epoch < {epoch}"
+    );
+    client.query_as_text(&bump_epoch).await?;
+    client
+        .query_as_text(&insert(client, cx, &cx.stream, epoch))
+        .await?;
+    let streams = format!(
+        "SELECT stream, CAST(epoch AS CHAR), CAST(sequence AS CHAR), HEX(position) FROM {offset_table} \
+         WHERE {sink_filter} AND stream <> '' ORDER BY stream"
+    );
+    let mut committed = Vec::new();
+    for row in client.query_as_text(&streams).await? {
+        let name = row.first().cloned().flatten().unwrap_or_default();
+        let stream_epoch = from_db_integer(integer(&row, 1)?.unwrap_or_default())?;
+        if *name == *cx.stream && stream_epoch > cx.epoch {
+            client.query_as_text("ROLLBACK").await?;
+            return Err(fenced(&name, stream_epoch, cx.epoch));
+        }
+        let Some(last) = integer(&row, 2)? else {
+            continue;
+        };
+        let position = row
+            .get(3)
+            .cloned()
+            .flatten()
+            .filter(|text| !text.is_empty());
+        // An unreadable position is `Corrupt`; it must never be treated as absent.
+        let position = match position {
+            Some(text) => {
+                let bytes = decode_hex(&text).ok_or_else(corrupt_position)?;
+                Some(Position::from_bytes(&Bytes::from(bytes))?)
+            }
+            None => None,
+        };
+        committed.push(CommittedOffset {
+            stream: Text::from(name),
+            epoch: stream_epoch,
+            last: from_db_integer(last)?,
+            position,
+        });
+    }
+    client.query_as_text("COMMIT").await?;
+    Ok(committed)
+}
+
+fn corrupt_position() -> ConnectorError {
+    let message = "the offset table contains an unreadable position";
+    ConnectorError::new(ErrorKind::Corrupt, message)
+}
+
+/// Resets a stream's offset to an earlier sequence number, provided that this writer still owns the
+/// stream.
+pub async fn rewind<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    last: Option<u64>,
+) -> Result<(), ConnectorError> {
+    let (offset_table, sink_filter) = (
+        client.offset_table_name().to_owned(),
+        sink_predicate(client, cx),
+    );
+    let epoch = to_db_integer(cx.epoch)?;
+    let stream = client.literal(&cx.stream);
+    let last = last.map(to_db_integer).transpose()?;
+    let last = last.map_or("NULL".to_owned(), |last| last.to_string());
+    let row = format!("{sink_filter} AND stream = {stream} AND epoch = {epoch}");
+    client.query_as_text(C::BEGIN).await?;
+    let found = format!("SELECT stream FROM {offset_table} WHERE {row}{}", C::LOCK);
+    if client.query_as_text(&found).await?.is_empty() {
+        client.query_as_text("ROLLBACK").await?;
+        // I5: a newer owner has raised the epoch.
+        let message = format!("stream `{}` is no longer owned at epoch {epoch}", cx.stream);
+        return Err(ConnectorError::new(ErrorKind::Fenced, message));
+    }
+    client
+        .query_as_text(&format!(
+            "UPDATE {offset_table} SET sequence = {last}, updated_at = CURRENT_TIMESTAMP WHERE {row}"
+        ))
+        .await?;
+    client.query_as_text("COMMIT").await.map(drop)
+}
+
+/// Adds origins to those recorded in the sink's fence row, and returns the combined set.
+pub async fn record_origins<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    new: &TableOriginSet,
+) -> Result<TableOriginSet, ConnectorError> {
+    let (offset_table, sink_filter) = (
+        client.offset_table_name().to_owned(),
+        sink_predicate(client, cx),
+    );
+    let fence = format!("{sink_filter} AND stream = ''");
+    let select = format!(
+        "SELECT HEX(position) FROM {offset_table} WHERE {fence}{}",
+        C::LOCK
+    );
+    client.query_as_text(C::BEGIN).await?;
+    let rows = client.query_as_text(&select).await?;
+    let encoded = rows.first().and_then(|row| row.first().cloned().flatten());
+    let encoded = decode_hex(&encoded.unwrap_or_default()).ok_or_else(corrupt_position)?;
+    let mut all = TableOriginSet::from_bytes(&encoded)?;
+    if all.merge(new) {
+        let encoded = hex_literal(&all.to_bytes());
+        let update = format!("UPDATE {offset_table} SET position = {encoded} WHERE {fence}");
+        client.query_as_text(&update).await?;
+    }
+    client.query_as_text("COMMIT").await?;
+    Ok(all)
+}
+
+/// Starts a transaction and locks the stream's offset row.
+pub async fn begin<C: SqlTextClient>(
+    client: &mut C,
+    cx: &SinkContext,
+    batch: &Batch,
+) -> Result<LockedSqlOffset, ConnectorError> {
+    let stream = client.literal(&batch.token.stream);
+    let lock = format!(
+        "SELECT CAST(epoch AS CHAR), CAST(sequence AS CHAR) FROM {} WHERE {} AND stream = {stream}{}",
+        client.offset_table_name(),
+        sink_predicate(client, cx),
+        C::LOCK
+    );
+    client.query_as_text(C::BEGIN).await?;
+    let rows = client.query_as_text(&lock).await?;
+    let read = |row: &SqlTextRow| -> Result<_, ConnectorError> {
+        Ok((integer(row, 0)?.unwrap_or_default(), integer(row, 1)?))
+    };
+    let row = rows.first().map(read).transpose()?;
+    LockedSqlOffset::from_row(row, &batch.token.stream, batch.token.epoch)
+}
+
+/// Returns the statement that stores the offset in the same transaction as the data.
+pub fn update_offset_sql<C: SqlTextClient>(
+    client: &C,
+    cx: &SinkContext,
+    batch: &Batch,
+    last: u64,
+    position: Option<&Position>,
+) -> Result<String, ConnectorError> {
+    let (epoch, last) = (to_db_integer(batch.token.epoch)?, to_db_integer(last)?);
+    let position = position.map_or(String::new(), |position| {
+        format!(", position = {}", hex_literal(&position.to_bytes()))
+    });
+    Ok(format!(
+        "UPDATE {} SET epoch = {epoch}, sequence = CASE WHEN sequence > {last} THEN sequence ELSE {last} END{position}, \
+         updated_at = CURRENT_TIMESTAMP WHERE {} AND stream = {}",
+        client.offset_table_name(),
+        sink_predicate(client, cx),
+        client.literal(&batch.token.stream)
+    ))
+}
+
+/// Formats bytes as a SQL hexadecimal literal.
+pub fn hex_literal(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(3 + 2 * bytes.len());
+    text.push_str("x'");
+    for byte in bytes {
+        // Writing to a `String` cannot fail.
+        write!(text, "{byte:02x}").ok();
+    }
+    text.push('\'');
+    text
+}

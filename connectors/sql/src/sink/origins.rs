@@ -1,0 +1,123 @@
+//! Tracks which source tables feed each target table.
+//!
+//! Several source tables may feed one target, and rows do not record where they came from.
+//! Truncating one of them at the source must not remove the rows of the others. The sink stores
+//! these origins in its fence row so that they survive a restart.
+
+use std::collections::BTreeSet;
+
+use hermod_sdk::{ConnectorError, ErrorKind, Message, fingerprint};
+
+/// A target table and a source table, each identified by a hash of its name.
+pub type TableOrigin = (u64, u64);
+
+/// Limit well above what any target needs. Once it is reached, every table is assumed to be shared.
+const ORIGINS_MAX: usize = 65_536;
+
+/// Format version, the first byte of the encoding.
+const FORMAT_VERSION: u8 = 1;
+
+/// The set of source-to-target table pairs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TableOriginSet(BTreeSet<TableOrigin>);
+
+/// Returns the origin for a message's source table and the quoted name of its target table.
+pub(crate) fn origin(table: &str, message: &Message) -> TableOrigin {
+    let source = [&*message.database, &*message.schema, &*message.table];
+    (
+        fingerprint(table.as_bytes()),
+        fingerprint(source.join("\0").as_bytes()),
+    )
+}
+
+impl TableOriginSet {
+    /// Adds an origin to the set.
+    pub fn insert(&mut self, origin: TableOrigin) {
+        if self.0.len() < ORIGINS_MAX {
+            self.0.insert(origin);
+        }
+    }
+
+    /// Adds other origins. Returns whether any of them was new.
+    pub fn merge(&mut self, others: &Self) -> bool {
+        let previous_len = self.0.len();
+        for other in &others.0 {
+            self.insert(*other);
+        }
+        self.0.len() > previous_len
+    }
+
+    pub(crate) fn contains_all(&self, others: &Self) -> bool {
+        others.0.is_subset(&self.0)
+    }
+
+    /// Returns whether the target table may also hold rows from another source table.
+    pub(crate) fn is_shared(&self, (table, source): TableOrigin) -> bool {
+        let mut all = self.0.range((table, 0)..=(table, u64::MAX));
+        all.any(|(_, other)| *other != source) || self.0.len() >= ORIGINS_MAX
+    }
+
+    /// Serializes the set for the offset table.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        let numbers = self.0.iter().flat_map(|(table, source)| [table, source]);
+        let bytes = numbers.flat_map(|number| number.to_be_bytes());
+        [FORMAT_VERSION].into_iter().chain(bytes).collect()
+    }
+
+    /// Decodes stored origins. Fence rows written by earlier versions have none.
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, ConnectorError> {
+        let (numbers, rest) = match bytes {
+            [] => return Ok(Self::default()),
+            [FORMAT_VERSION, encoded @ ..] => encoded.as_chunks::<8>(),
+            _ => (&[][..], bytes),
+        };
+        let (pairs, remainder) = numbers.as_chunks::<2>();
+        if !rest.is_empty() || !remainder.is_empty() {
+            let message = "the offset table contains unreadable table origins";
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message).with_mend(
+                "UPDATE hermod_tokens SET position = NULL WHERE stream = ''; the next \
+                     TRUNCATE will then remove all rows from its target table",
+            ));
+        }
+        let number = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes);
+        let pairs = pairs
+            .iter()
+            .map(|[one, other]| (number(one), number(other)));
+        Ok(Self(pairs.collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn origins_round_trip_and_detect_shared_tables() {
+        let message = |schema: &str, table: &str| {
+            let mut message = Message::new("1", "").with_table(table.to_owned());
+            message.schema = schema.to_owned().into();
+            message
+        };
+        let (a, b) = (message("s", "a"), message("s", "b"));
+        let mut origins = TableOriginSet::default();
+        for (table, message) in [("all", &a), ("all", &b), ("a", &a)] {
+            origins.insert(origin(table, message));
+        }
+        let read = TableOriginSet::from_bytes(&origins.to_bytes()).unwrap();
+        assert_eq!(read, origins);
+        assert!(read.is_shared(origin("all", &a)) && read.is_shared(origin("a", &b)));
+        assert!(!read.is_shared(origin("a", &a)) && !read.is_shared(origin("b", &b)));
+        // The hashes must stay stable, because members running other versions read them.
+        assert_eq!(
+            origin("a", &a),
+            (0xaf63_dc4c_8601_ec8c, 0x9362_567e_a396_fcb7)
+        );
+        assert_eq!(
+            TableOriginSet::from_bytes(&[]).unwrap(),
+            TableOriginSet::default()
+        );
+        for damaged in [&[2][..], &[1, 0], &[1, 0, 0, 0, 0, 0, 0, 0, 0]] {
+            assert!(TableOriginSet::from_bytes(damaged).is_err(), "{damaged:?}");
+        }
+    }
+}

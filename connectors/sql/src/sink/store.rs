@@ -1,0 +1,119 @@
+//! The database-specific operations that the SQL sinks need.
+
+use async_trait::async_trait;
+use hermod_connectors_kit::offset::LockedSqlOffset;
+use hermod_sdk::{Batch, CommittedOffset, ConnectorError, Position, SinkContext};
+
+use super::{
+    coalesce::SqlWriteStep, error::SqlTransactionError, origins::TableOriginSet,
+    table::SqlTargetTable,
+};
+use crate::name::SqlTableName;
+
+/// A database that a sink can write to.
+#[async_trait]
+pub trait SqlSinkDatabase: Send + Sync + 'static {
+    /// An open connection.
+    type Store: SqlSinkConnection;
+
+    /// Connects, and creates the offset table if it is missing and creating it is allowed.
+    async fn connect(&self) -> Result<Self::Store, ConnectorError>;
+}
+
+/// An open connection. Dropping it closes the connection and aborts any open transaction.
+#[async_trait]
+pub trait SqlSinkConnection: Send + 'static {
+    /// Quotes an identifier.
+    fn quoted(&self, name: &str) -> String;
+
+    /// Describes a table. Returns `None` if it does not exist.
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError>;
+
+    /// Returns this database's type for each source column.
+    async fn types(
+        &mut self,
+        columns: &[hermod_sdk::Column],
+    ) -> Result<Vec<String>, ConnectorError>;
+
+    /// Returns the table options that follow the column list in `CREATE TABLE`.
+    fn create_table_suffix(&self) -> &'static str {
+        ""
+    }
+
+    /// Returns whether a schema exists.
+    async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError>;
+
+    /// Runs DDL statements outside a transaction.
+    async fn execute_ddl(
+        &mut self,
+        table: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError>;
+
+    /// Acquires the sink's rows in the offset table at the lease's epoch, and returns their
+    /// committed offsets.
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError>;
+
+    /// Releases any locks still held by one of this sink's earlier connections.
+    async fn release_stale_locks(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
+        let _ = cx;
+        Ok(())
+    }
+
+    /// Resets the stream's offset to an earlier sequence number.
+    async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError>;
+
+    /// Adds origins to those recorded in the sink's fence row, and returns the combined set.
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError>;
+
+    /// Starts a transaction and locks the stream's offset row.
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError>;
+
+    /// Runs steps in order in the open transaction.
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError>;
+
+    /// Runs a statement in the open transaction.
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
+
+    /// Makes the database check deferred constraints after each statement.
+    async fn check_constraints_immediately(&mut self) -> Result<(), SqlTransactionError> {
+        Ok(())
+    }
+
+    /// Returns the current violations of deferred constraints, each identified in a way that is
+    /// stable when its row is rewritten. Empty for databases where
+    /// [`check_constraints_immediately`](Self::check_constraints_immediately) makes the checks
+    /// immediate.
+    async fn deferred_violations(&mut self) -> Result<Vec<String>, ConnectorError> {
+        Ok(Vec::new())
+    }
+
+    /// Stores the offset in the same transaction as the data and commits both atomically.
+    async fn commit(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        last: u64,
+        position: Option<&Position>,
+    ) -> Result<(), SqlTransactionError>;
+
+    /// Returns whether the connection is known to be closed.
+    fn is_closed(&self) -> bool;
+
+    /// Closes the connection gracefully.
+    async fn close(self);
+}

@@ -1,0 +1,128 @@
+//! Table metadata, as reported by the database.
+
+use std::sync::Arc;
+
+use hermod_sdk::{Dataset, RowSchema};
+
+use super::history::HistoryColumns;
+use crate::name::SqlTableName;
+
+/// A column of a table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SqlTableColumn {
+    /// Name, kind, size, native type and key membership.
+    pub spec: hermod_sdk::Column,
+    /// The type name used in the sink's statements.
+    pub type_name: String,
+    /// Whether its values are composite, so that an array of them is not an array of scalars.
+    pub is_nested: bool,
+    /// Whether the database supplies a value when a row omits the column.
+    pub has_default: bool,
+    /// Whether the sink may write to the column.
+    pub writability: ColumnWritability,
+}
+
+/// When a column can be written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnWritability {
+    /// The column can always be written.
+    Always,
+    /// On insert only; it is never updated.
+    Once,
+    /// Never, because it is a generated column.
+    Never,
+}
+
+impl SqlTableColumn {
+    /// Creates a plain, writable column.
+    pub fn new(spec: hermod_sdk::Column, type_name: String) -> Self {
+        Self {
+            spec,
+            type_name,
+            is_nested: false,
+            has_default: false,
+            writability: ColumnWritability::Always,
+        }
+    }
+
+    /// Returns whether an insert must supply a value.
+    pub fn is_required(&self) -> bool {
+        !self.spec.nullable && !self.has_default && self.writability != ColumnWritability::Never
+    }
+}
+
+/// A table in the target database.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SqlTargetTable {
+    /// The table's name.
+    pub name: SqlTableName,
+    /// The quoted name, for use in SQL.
+    pub sql: String,
+    /// The columns, in table order.
+    pub columns: Vec<SqlTableColumn>,
+    /// Indexes of the columns that identify a row: the primary key, or else a unique index on
+    /// non-nullable columns.
+    pub key: Vec<usize>,
+    /// Names of any other unique indexes.
+    pub unique_indexes: Vec<String>,
+    /// Quoted names of the tables that it references.
+    pub parents: Vec<String>,
+    /// The validity columns, if this is a history table. `key` then identifies an entity across its
+    /// versions.
+    pub versions: Option<HistoryColumns>,
+    /// Whether rows may be bulk loaded, which bypasses rules that apply to statements.
+    pub allows_bulk_load: bool,
+}
+
+impl SqlTargetTable {
+    /// Creates a table without a key.
+    pub fn new(name: SqlTableName, sql: String, columns: Vec<SqlTableColumn>) -> Self {
+        Self {
+            name,
+            sql,
+            columns,
+            key: Vec::new(),
+            unique_indexes: Vec::new(),
+            parents: Vec::new(),
+            versions: None,
+            allows_bulk_load: true,
+        }
+    }
+
+    /// Sets the key columns, in table order.
+    #[must_use]
+    pub fn with_key(mut self, names: &[String]) -> Self {
+        for (at, column) in self.columns.iter_mut().enumerate() {
+            column.spec.key = names.iter().any(|name| *name == *column.spec.name);
+            if column.spec.key {
+                self.key.push(at);
+            }
+        }
+        self
+    }
+
+    /// Returns the index of the column with this exact name or, failing that, of the only
+    /// case-insensitive match.
+    pub(crate) fn column_index(&self, name: &str) -> Option<usize> {
+        let columns = || self.columns.iter().enumerate();
+        if let Some((at, _)) = columns().find(|(_, column)| column.spec.name == name) {
+            return Some(at);
+        }
+        let name = name.to_lowercase();
+        let mut candidates =
+            columns().filter(|(_, column)| column.spec.name.to_lowercase() == name);
+        match (candidates.next(), candidates.next()) {
+            (Some((at, _)), None) => Some(at),
+            _ => None,
+        }
+    }
+
+    /// Returns the table as a dataset for discovery.
+    pub fn dataset(&self) -> Dataset {
+        let schema = self.name.schema.clone().unwrap_or_default();
+        let mut dataset = Dataset::new("table", schema, self.name.table.clone());
+        let columns = self.columns.iter().map(|column| column.spec.clone());
+        dataset.shape = Some(RowSchema::new(columns.collect()) as Arc<RowSchema>);
+        dataset
+    }
+}

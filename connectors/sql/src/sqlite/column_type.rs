@@ -1,0 +1,40 @@
+//! Maps column types to and from SQLite.
+
+use hermod_sdk::{Column, ColumnKind};
+
+/// Returns the column kind for a declared type.
+///
+/// Source: SQLite, "Datatypes In SQLite", section 3.1, whose rules are applied in the same order.
+pub(crate) fn from_declared(declared: &str) -> ColumnKind {
+    let declared = declared.to_ascii_uppercase();
+    let has = |parts: &[&str]| parts.iter().any(|part| declared.contains(part));
+    if has(&["INT"]) {
+        ColumnKind::Integer
+    } else if has(&["CHAR", "CLOB", "TEXT"]) {
+        ColumnKind::Text
+    } else if has(&["BLOB"]) {
+        ColumnKind::Bytes
+    } else if declared.is_empty() || declared == "ANY" {
+        ColumnKind::Other
+    } else if has(&["REAL", "FLOA", "DOUB"]) {
+        ColumnKind::Float
+    } else {
+        ColumnKind::Decimal
+    }
+}
+
+/// Returns the SQLite type that stores all values of a source column without loss.
+pub(crate) fn sqlite_type(column: &Column) -> &'static str {
+    if column.list {
+        return "TEXT";
+    }
+    match column.kind {
+        ColumnKind::Boolean => "INTEGER",
+        ColumnKind::Integer if column.size.is_none_or(|bits| bits <= 64) => "INTEGER",
+        // Unsigned 64-bit values do not fit any SQLite numeric type.
+        ColumnKind::Unsigned if column.size.is_some_and(|bits| bits < 64) => "INTEGER",
+        ColumnKind::Float => "REAL",
+        ColumnKind::Bytes => "BLOB",
+        _ => "TEXT",
+    }
+}

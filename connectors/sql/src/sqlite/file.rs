@@ -1,0 +1,129 @@
+//! Detects files that cannot be written, or not safely.
+//!
+//! Never open and then close a file that SQLite may have open in this process. Closing it releases
+//! all of the process's locks on the file, after which another process that closes the database
+//! deletes its WAL file, along with the latest commits. Source: SQLite, "How To Corrupt An SQLite
+//! Database File", section 2.2.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    fs, io,
+    os::unix::fs::{FileExt as _, MetadataExt as _},
+    path::Path,
+    sync::{Mutex, PoisonError},
+};
+
+use hermod_sdk::{ConnectorError, ErrorKind, access::FileAccess};
+use rustix::fs::Access;
+
+/// File systems that are on another machine or on this virtual machine's host.
+///
+/// Source: `statfs(2)` and `linux/magic.h`.
+const NETWORK_FILE_SYSTEMS: &[(u64, &str)] = &[
+    (0x6969, "NFS"),
+    (0x517b, "SMB"),
+    (0xff53_4d42, "CIFS"),
+    (0xfe53_4d42, "SMB2"),
+    (0x0102_1997, "9P"),
+    (0x5346_414f, "AFS"),
+    (0x00c3_6400, "Ceph"),
+    (0x6573_5546, "FUSE"),
+];
+
+/// Rejects the node's own files (I10), and names that SQLite would interpret as the URI of another
+/// file.
+pub(crate) fn check_access(path: &Path, access: FileAccess) -> Result<(), ConnectorError> {
+    if path.as_os_str().as_encoded_bytes().starts_with(b"file:") {
+        let message = "SQLite URIs (`file:…`) are not supported";
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend("use a plain path"));
+    }
+    hermod_connectors_kit::disk::check_access(path, access)
+}
+
+/// Checks whether a file can be opened or created, as far as that is possible before SQLite tries.
+pub(crate) fn check_writable(path: &Path, creates: bool) -> Result<(), ConnectorError> {
+    check_access(path, FileAccess::Write)?;
+    let config_error = |message: String, hint: &str| {
+        Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint))
+    };
+    let display_path = path.display();
+    let directory = hermod_connectors_kit::disk::parent(path);
+    if !directory.is_dir() {
+        let message = format!("directory `{}` does not exist", directory.display());
+        return config_error(message, "create the directory, or correct `path`");
+    }
+    if path.is_dir() {
+        let message = format!("`{display_path}` is a directory");
+        return config_error(message, "set `path` to a file");
+    }
+    match check_permission(path, Access::WRITE_OK) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            if !creates {
+                let message = format!("file `{display_path}` does not exist");
+                return config_error(message, "set `create_table`, or correct `path`");
+            }
+        }
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem
+            ) =>
+        {
+            let message = format!("file `{display_path}` is read-only for this user");
+            return config_error(
+                message,
+                "give the user write permission on the file and its directory",
+            );
+        }
+        Err(error) => return Err(hermod_connectors_kit::disk::error("open", path, error)),
+        Ok(()) => {}
+    }
+    // WAL mode relies on shared memory between writers, which does not work over a network.
+    if let Some(kind) = network_file_system(directory)
+        && is_wal_mode(path)
+    {
+        let message = format!(
+            "file `{display_path}` is on a network file system ({kind}), where writing in WAL mode corrupts it"
+        );
+        return config_error(
+            message,
+            "move the file to a local disk, or close all other connections and run: PRAGMA \
+             journal_mode = DELETE",
+        );
+    }
+    Ok(())
+}
+
+/// Checks whether this user may read or write a file, without opening it.
+pub(crate) fn check_permission(path: &Path, access: Access) -> io::Result<()> {
+    Ok(rustix::fs::access(path, access)?)
+}
+
+/// Returns the name of a directory's file system if it is a network file system.
+pub(crate) fn network_file_system(directory: &Path) -> Option<&'static str> {
+    let kind = rustix::fs::statfs(directory).ok()?.f_type as u64 & 0xffff_ffff;
+    let found = NETWORK_FILE_SYSTEMS
+        .iter()
+        .find(|(existing, _)| *existing == kind);
+    found.map(|(_, name)| *name)
+}
+
+/// Returns whether a database is in WAL mode.
+///
+/// Source: SQLite, "Database File Format", offset 18.
+fn is_wal_mode(path: &Path) -> bool {
+    let mut header = [0; 19];
+    read_header(path, &mut header).is_ok() && header[18] == 2
+}
+
+/// Reads the first bytes of a file, and keeps it open for the lifetime of the process.
+fn read_header(path: &Path, bytes: &mut [u8]) -> io::Result<()> {
+    static OPEN: Mutex<BTreeMap<(u64, u64), fs::File>> = Mutex::new(BTreeMap::new());
+    let found = fs::metadata(path)?;
+    let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let file = match open.entry((found.dev(), found.ino())) {
+        Entry::Occupied(existing) => existing.into_mut(),
+        Entry::Vacant(new) => new.insert(fs::File::open(path)?),
+    };
+    file.read_exact_at(bytes, 0)
+}

@@ -1,0 +1,108 @@
+//! Preflight checks and table discovery.
+
+use hermod_connectors_kit::finding::finding;
+use hermod_sdk::{
+    ColumnKind, ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightFinding,
+};
+
+use super::{describe, store::SqliteDatabaseFile};
+use crate::{
+    name::{SqlTableName, TableNameTemplate},
+    sink::table::SqlTargetTable,
+    sqlite::{SqliteSinkOptions, error::connector_error, file},
+};
+
+/// Checks the file and the table without creating or writing anything.
+pub(crate) async fn probe(options: &SqliteSinkOptions) -> Result<(), ConnectorError> {
+    file::check_writable(&options.path, options.create_table)?;
+    if !options.path.exists() {
+        return Ok(());
+    }
+    let Some(name) = options.write_settings()?.route.fixed() else {
+        return SqliteDatabaseFile::new(options).open(false).await.map(drop);
+    };
+    let mut connection = SqliteDatabaseFile::new(options).open(false).await?;
+    let found = describe::describe(&mut connection, &name).await;
+    if found.map_err(connector_error)?.is_none() && !options.create_table {
+        let message = format!("table `{name}` does not exist");
+        return Err(ConnectorError::new(ErrorKind::Auth, message)
+            .with_mend("create it, or set `create_table`"));
+    }
+    Ok(())
+}
+
+/// Reports problems with the sink's configuration.
+pub(crate) async fn check(
+    options: &SqliteSinkOptions,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    if let Err(error) = file::check_writable(&options.path, options.create_table) {
+        return Ok(vec![finding(FindingSeverity::Fault, &error)]);
+    }
+    let route = TableNameTemplate::parse(&options.table).ok();
+    let Some(name) = route.and_then(|route| route.fixed()) else {
+        return Ok(Vec::new());
+    };
+    if !options.path.exists() {
+        return Ok(Vec::new());
+    }
+    let mut connection = SqliteDatabaseFile::new(options).open(false).await?;
+    let found = describe::describe(&mut connection, &name).await;
+    Ok(match found.map_err(connector_error)? {
+        Some(table) => table_findings(&table),
+        None => Vec::new(),
+    })
+}
+
+/// Reports problems with a table's columns and keys.
+fn table_findings(table: &SqlTargetTable) -> Vec<PreflightFinding> {
+    let name = &table.name;
+    let mut findings = Vec::new();
+    if table.key.is_empty() {
+        let text = format!(
+            "table `{name}` has no key, so rows can only be inserted; updates and deletes are rejected"
+        );
+        findings.push(
+            PreflightFinding::new(FindingSeverity::Warning, text)
+                .with_mend("recreate the table with a primary key"),
+        );
+    }
+    let numeric_types = ["NUM", "DEC", "BOOL", "DATE", "TIME"];
+    for column in &table.columns {
+        let native = column.spec.native.to_ascii_uppercase();
+        // For example `STRING`, which has numeric affinity and turns '007' into 7.
+        if column.spec.kind == ColumnKind::Decimal
+            && !numeric_types.iter().any(|part| native.contains(part))
+        {
+            let text = format!(
+                "column `{}` of `{name}` is declared as {native}, which SQLite treats as \
+                 numeric, so text that looks like a number is rejected",
+                column.spec.name
+            );
+            findings.push(
+                PreflightFinding::new(FindingSeverity::Warning, text)
+                    .with_mend("declare the column as TEXT"),
+            );
+        }
+    }
+    findings
+}
+
+/// Lists the tables in the file.
+pub(crate) async fn discover(options: &SqliteSinkOptions) -> Result<Vec<Dataset>, ConnectorError> {
+    let mut connection = SqliteDatabaseFile::new(options).open(false).await?;
+    let names = describe::table_names(&mut connection).await;
+    let mut datasets = Vec::new();
+    for table in names.map_err(connector_error)? {
+        let name = SqlTableName {
+            schema: None,
+            table,
+        };
+        let found = describe::describe(&mut connection, &name).await;
+        if let Some(table) = found.map_err(connector_error)? {
+            let mut dataset = table.dataset();
+            dataset.findings = table_findings(&table);
+            datasets.push(dataset);
+        }
+    }
+    Ok(datasets)
+}

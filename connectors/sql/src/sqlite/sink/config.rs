@@ -1,0 +1,142 @@
+//! Configuration for the `sqlite` sink.
+
+use std::path::PathBuf;
+
+use hermod_sdk::{
+    ColumnKind, ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::{
+    name::TableNameTemplate,
+    sink::{
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, config::SqlWriteSettings,
+        history::check_history,
+    },
+};
+
+/// Configuration for the `sqlite` sink.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+#[schemars(rename = "SqliteOptions")]
+pub struct SqliteSinkOptions {
+    /// The path of the database file, which must be on a local disk.
+    #[schemars(example = "/var/lib/shop/shop.db")]
+    pub path: PathBuf,
+    /// The table to write to. `{schema}` and `{table}` are replaced with values from the message,
+    /// so that each source table can have its own target table.
+    #[serde(default = "default_table")]
+    #[schemars(example = "{schema}_{table}")]
+    pub table: String,
+    /// How messages are mapped to rows: `auto` writes each payload field to the column with the
+    /// same name, and `document` writes the message ID to `id` and the payload to `data`. Defaults
+    /// to `auto` if `table` contains a placeholder, otherwise `document`.
+    #[serde(default)]
+    pub mapping: Option<SqlMapping>,
+    /// The encoding of the `data` column in `document` mapping: `payload` writes the payload
+    /// unchanged, and `json` writes the whole message as a JSON object.
+    #[serde(default)]
+    pub format: OutputFormat,
+    /// Whether to create the file, the target tables and the `hermod_tokens` table if they do not
+    /// exist. Target tables are created from the messages' row schemas.
+    #[serde(default = "default_create_table")]
+    pub create_table: bool,
+    /// What to do when a row has a column that its table lacks: `add` adds the column, `ignore`
+    /// discards its values, and `refuse` pauses the sink until the column is added manually.
+    #[serde(default)]
+    pub on_new_column: SqlNewColumn,
+    /// How deletes are applied: `delete`, `ignore`, or `mark`, which sets the row's `_deleted`
+    /// column to 1. With any value other than `delete`, truncates at the source are not applied.
+    #[serde(default)]
+    pub on_delete: SqlDelete,
+    /// Keeps row history (slowly changing dimensions, type 2). A change closes the current version
+    /// of a row and inserts a new one, and a delete only closes it. Set to `{}` to use the default
+    /// columns, `valid_from` and `valid_to`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<SqlHistory>,
+    /// The timeout for writing one batch, in milliseconds. Up to half of it may be spent waiting
+    /// for other writers of the file.
+    #[serde(default = "default_timeout_ms")]
+    #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
+    pub timeout_ms: u64,
+}
+
+fn default_table() -> String {
+    "{table}".to_owned()
+}
+
+fn default_create_table() -> bool {
+    true
+}
+
+fn default_timeout_ms() -> u64 {
+    60_000
+}
+
+impl SqliteSinkOptions {
+    /// Creates options for the given file that write each source table to a table of the same name.
+    pub fn new(path: impl Into<PathBuf>) -> Self {
+        Self {
+            path: path.into(),
+            table: default_table(),
+            mapping: None,
+            format: OutputFormat::default(),
+            create_table: default_create_table(),
+            on_new_column: SqlNewColumn::default(),
+            on_delete: SqlDelete::default(),
+            history: None,
+            timeout_ms: default_timeout_ms(),
+        }
+    }
+
+    pub(crate) fn write_settings(&self) -> Result<SqlWriteSettings, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.table);
+        let route = route.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
+        let default_mapping = SqlMapping::default_for(&route);
+        Ok(SqlWriteSettings {
+            route,
+            mapping: self.mapping.unwrap_or(default_mapping),
+            format: self.format,
+            document_columns: SqlWriteSettings::document_table_columns(ColumnKind::Text, ""),
+            create_table: self.create_table,
+            new_column: self.on_new_column,
+            on_delete: self.on_delete,
+            rejects_deletes: false,
+            insert_only: false,
+            history: self.history.clone(),
+        })
+    }
+}
+
+impl ConnectorConfig for SqliteSinkOptions {
+    fn check(&self, problems: &mut ConfigProblems) {
+        match TableNameTemplate::parse(&self.table) {
+            Err(message) => problems.add("/table", message),
+            Ok(route) if route.has_schema() => problems.add(
+                "/table",
+                "must not have a schema, because SQLite has none; join the names with an \
+                 underscore, as in `{schema}_{table}`",
+            ),
+            Ok(_) => {}
+        }
+        check_history(self.history.as_ref(), self.on_delete, problems);
+        if self.path.as_os_str().is_empty() {
+            problems.add("/path", "must specify a file");
+        }
+        if self
+            .path
+            .as_os_str()
+            .as_encoded_bytes()
+            .starts_with(b"file:")
+        {
+            problems.add("/path", "SQLite URIs are not supported; use a plain path");
+        }
+    }
+
+    fn example() -> Value {
+        json!({"path": "/var/lib/shop/shop.db"})
+    }
+}

@@ -1,0 +1,108 @@
+//! Reads table metadata from a SQLite file.
+
+use hermod_sdk::Column;
+use sqlx::{AssertSqlSafe, Row as _, SqliteConnection, sqlite::SqliteRow};
+
+use crate::{
+    name::SqlTableName,
+    sink::{
+        self,
+        table::{ColumnWritability, SqlTargetTable},
+    },
+    sqlite::{column_type, statement::quote_identifier},
+};
+
+async fn rows(
+    connection: &mut SqliteConnection,
+    sql: &str,
+    name: &str,
+) -> sqlx::Result<Vec<SqliteRow>> {
+    sqlx::query(AssertSqlSafe(sql.to_owned()))
+        .bind(name.to_owned())
+        .fetch_all(connection)
+        .await
+}
+
+/// Describes a table. Returns `None` if it does not exist.
+pub(crate) async fn describe(
+    connection: &mut SqliteConnection,
+    name: &SqlTableName,
+) -> sqlx::Result<Option<SqlTargetTable>> {
+    // Table names are case-insensitive.
+    let found = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
+    let Some(found) = rows(connection, found, &name.table).await?.pop() else {
+        return Ok(None);
+    };
+    let found: String = found.try_get(0)?;
+    let columns = rows(
+        connection,
+        "SELECT name, type, \"notnull\", dflt_value IS NOT NULL, pk, hidden FROM pragma_table_xinfo(?1) WHERE hidden <> 1",
+        &found,
+    )
+    .await?;
+    let mut key: Vec<(i64, String)> = Vec::new();
+    let mut described = Vec::with_capacity(columns.len());
+    for row in &columns {
+        let (column, declared): (String, String) = (row.try_get(0)?, row.try_get(1)?);
+        let key_position: i64 = row.try_get(4)?;
+        let mut spec = Column::new(column.clone(), column_type::from_declared(&declared));
+        spec.nullable = !row.try_get::<bool, _>(2)? && key_position == 0;
+        spec.native = declared.clone().into();
+        let mut column = sink::table::SqlTableColumn::new(spec, declared.clone());
+        // An INTEGER primary key is an alias for the rowid, which SQLite assigns.
+        column.has_default =
+            row.try_get(3)? || (key_position > 0 && declared.eq_ignore_ascii_case("INTEGER"));
+        if row.try_get::<i64, _>(5)? > 1 {
+            column.writability = ColumnWritability::Never;
+        }
+        if key_position > 0 {
+            key.push((key_position, column.spec.name.to_string()));
+        }
+        described.push(column);
+    }
+    key.sort();
+    let mut key: Vec<String> = key.into_iter().map(|(_, name)| name).collect();
+    let mut unique_indexes = Vec::new();
+    let indexes = "SELECT name FROM pragma_index_list(?1) WHERE \"unique\" AND origin <> 'pk' AND NOT partial ORDER BY seq DESC";
+    for row in rows(connection, indexes, &found).await? {
+        let index: String = row.try_get(0)?;
+        let columns = rows(connection, "SELECT name FROM pragma_index_info(?1)", &index).await?;
+        let columns: Vec<Option<String>> = columns
+            .iter()
+            .map(|row| row.try_get(0))
+            .collect::<Result<_, _>>()?;
+        let is_usable_key = columns.iter().all(|name| {
+            let mut candidates = described.iter();
+            candidates
+                .any(|column| Some(&*column.spec.name) == name.as_deref() && !column.spec.nullable)
+        });
+        if key.is_empty() && is_usable_key {
+            key = columns.into_iter().flatten().collect();
+        } else {
+            unique_indexes.push(index);
+        }
+    }
+    let parents = "SELECT DISTINCT \"table\" FROM pragma_foreign_key_list(?1)";
+    let parents = rows(connection, parents, &found).await?;
+    let parents = parents
+        .iter()
+        .map(|row| Ok(quote_identifier(&row.try_get::<String, _>(0)?)));
+    let parents = parents.collect::<sqlx::Result<_>>()?;
+    let name = SqlTableName {
+        schema: None,
+        table: found.clone(),
+    };
+    let mut table = SqlTargetTable::new(name, quote_identifier(&found), described).with_key(&key);
+    (table.unique_indexes, table.parents) = (unique_indexes, parents);
+    Ok(Some(table))
+}
+
+/// Returns the names of all tables.
+pub(crate) async fn table_names(connection: &mut SqliteConnection) -> sqlx::Result<Vec<String>> {
+    sqlx::query_scalar(
+        "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
+         AND name <> 'hermod_tokens' ORDER BY name LIMIT 1000",
+    )
+    .fetch_all(connection)
+    .await
+}

@@ -1,0 +1,263 @@
+//! The SQLite implementation of the shared SQL sink's interface.
+
+use std::{path::PathBuf, time::Duration};
+
+use async_trait::async_trait;
+use hermod_connectors_kit::offset::LockedSqlOffset;
+use hermod_sdk::{
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext,
+};
+use sqlx::{
+    AssertSqlSafe, Connection as _, Executor as _, Row as _, SqliteConnection,
+    sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteSynchronous},
+};
+
+use super::{describe, foreign_keys};
+use crate::{
+    name::SqlTableName,
+    sink::{
+        coalesce::SqlWriteStep,
+        error::{SqlRowRejection, SqlTransactionError},
+        offset_table::{self, SqlTextClient, SqlTextRow},
+        origins::TableOriginSet,
+        store::{SqlSinkConnection, SqlSinkDatabase},
+        table::SqlTargetTable,
+    },
+    sqlite::{
+        SqliteSinkOptions,
+        column_type::sqlite_type,
+        error::{classify_write_error, connector_error},
+        file,
+        statement::{SqliteBindValue, SqliteBoundStatement, build_statements, quote_identifier},
+    },
+};
+
+/// The database file and the settings for opening it.
+pub(crate) struct SqliteDatabaseFile {
+    path: PathBuf,
+    busy_timeout: Duration,
+    create_missing: bool,
+}
+
+impl SqliteDatabaseFile {
+    pub(crate) fn new(options: &SqliteSinkOptions) -> Self {
+        Self {
+            path: options.path.clone(),
+            busy_timeout: Duration::from_millis(options.timeout_ms / 2),
+            create_missing: options.create_table,
+        }
+    }
+
+    /// Opens the file for writing, and creates it if requested.
+    pub(crate) async fn open(&self, creates: bool) -> Result<SqliteConnection, ConnectorError> {
+        let (path, is_new) = (self.path.clone(), !self.path.exists());
+        let checked =
+            tokio::task::spawn_blocking(move || file::check_writable(&path, creates)).await;
+        checked.map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot check the database file")
+                .with_source(error)
+        })??;
+        let mut options = SqliteConnectOptions::new()
+            .filename(&self.path)
+            .create_if_missing(creates)
+            .busy_timeout(self.busy_timeout)
+            // I3: at any lower level, a power failure can lose the latest commits.
+            .synchronous(SqliteSynchronous::Full);
+        // The journal mode is stored in the file. WAL is faster but requires a local disk.
+        let directory = hermod_connectors_kit::disk::parent(&self.path);
+        if is_new && creates && file::network_file_system(directory).is_none() {
+            options = options.journal_mode(SqliteJournalMode::Wal);
+        }
+        SqliteConnection::connect_with(&options)
+            .await
+            .map_err(connector_error)
+    }
+}
+
+/// An open connection. Dropping it closes the connection and aborts any open transaction.
+pub(crate) struct SqliteSinkConnection(SqliteConnection);
+
+const CREATE_OFFSET_TABLE: &str = "CREATE TABLE IF NOT EXISTS hermod_tokens (workflow TEXT NOT NULL, sink TEXT NOT NULL, \
+                      stream TEXT NOT NULL, epoch INTEGER NOT NULL, sequence INTEGER, position BLOB, \
+                      updated_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP, PRIMARY KEY (workflow, sink, stream)) STRICT";
+
+#[async_trait]
+impl SqlSinkDatabase for SqliteDatabaseFile {
+    type Store = SqliteSinkConnection;
+
+    async fn connect(&self) -> Result<SqliteSinkConnection, ConnectorError> {
+        let mut connection = SqliteSinkConnection(self.open(self.create_missing).await?);
+        let found = "SELECT name FROM sqlite_schema WHERE name = 'hermod_tokens'";
+        if connection.query_as_text(found).await?.is_empty() {
+            if !self.create_missing {
+                let message = "table `hermod_tokens` does not exist";
+                let hint = format!("set `create_table`, or run: {CREATE_OFFSET_TABLE}");
+                return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint));
+            }
+            connection.query_as_text(CREATE_OFFSET_TABLE).await?;
+        }
+        Ok(connection)
+    }
+}
+
+#[async_trait]
+impl SqlTextClient for SqliteSinkConnection {
+    // A deferred transaction that reads and then writes fails immediately if another one has
+    // written in between.
+    const BEGIN: &'static str = "BEGIN IMMEDIATE";
+    const LOCK: &'static str = "";
+    const ON_CONFLICT_IGNORE: &'static str = "ON CONFLICT DO NOTHING";
+
+    async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
+        let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
+        let rows = self.0.fetch_all(statement).await.map_err(connector_error)?;
+        let text = |row: &sqlx::sqlite::SqliteRow| {
+            (0..row.len()).map(|at| row.try_get_unchecked(at)).collect()
+        };
+        let rows: Result<_, _> = rows.iter().map(text).collect();
+        rows.map_err(connector_error)
+    }
+
+    fn literal(&self, text: &str) -> String {
+        format!("'{}'", text.replace('\'', "''"))
+    }
+
+    fn offset_table_name(&self) -> &'static str {
+        "hermod_tokens"
+    }
+}
+
+#[async_trait]
+impl SqlSinkConnection for SqliteSinkConnection {
+    fn quoted(&self, name: &str) -> String {
+        quote_identifier(name)
+    }
+
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError> {
+        let described = describe::describe(&mut self.0, name).await;
+        described.map_err(connector_error)
+    }
+
+    async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
+        let types = columns.iter().map(|column| sqlite_type(column).to_owned());
+        Ok(types.collect())
+    }
+
+    fn create_table_suffix(&self) -> &'static str {
+        " STRICT"
+    }
+
+    async fn has_schema(&mut self, _name: &str) -> Result<bool, ConnectorError> {
+        Ok(true)
+    }
+
+    async fn execute_ddl(
+        &mut self,
+        _: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError> {
+        for sql in statements {
+            self.query_as_text(sql).await?;
+        }
+        Ok(())
+    }
+
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        offset_table::acquire(self, cx).await
+    }
+
+    async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
+        offset_table::rewind(self, cx, last).await
+    }
+
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError> {
+        offset_table::record_origins(self, cx, new).await
+    }
+
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        offset_table::begin(self, cx, batch).await
+    }
+
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
+        for step in steps {
+            let statements = build_statements(step).map_err(|reason| {
+                SqlTransactionError::Rejected(SqlRowRejection {
+                    is_unique_violation: false,
+                    reason,
+                    ambiguous: None,
+                })
+            })?;
+            for SqliteBoundStatement { sql, values } in statements {
+                // Most statements are generated for a specific row count and never reused, so do
+                // not cache them.
+                let mut statement = sqlx::query(AssertSqlSafe(sql)).persistent(false);
+                for value in values {
+                    statement = match value {
+                        SqliteBindValue::Null => statement.bind(None::<i64>),
+                        SqliteBindValue::Integer(value) => statement.bind(value),
+                        SqliteBindValue::Real(value) => statement.bind(value),
+                        SqliteBindValue::Text(value) => statement.bind(value),
+                        SqliteBindValue::Blob(value) => statement.bind(value),
+                    };
+                }
+                statement
+                    .execute(&mut self.0)
+                    .await
+                    .map_err(classify_write_error)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
+        let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
+        let result = self.0.execute(statement).await;
+        match result.map(drop).map_err(classify_write_error) {
+            // Some errors roll back the transaction automatically.
+            Err(SqlTransactionError::Rejected(_)) if sql == "ROLLBACK" => Ok(()),
+            result => result,
+        }
+    }
+
+    async fn deferred_violations(&mut self) -> Result<Vec<String>, ConnectorError> {
+        // Foreign keys that are `DEFERRABLE INITIALLY DEFERRED` cannot be made to report violations
+        // earlier.
+        foreign_keys::foreign_key_violations(self).await
+    }
+
+    async fn commit(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+        last: u64,
+        position: Option<&Position>,
+    ) -> Result<(), SqlTransactionError> {
+        let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
+        self.execute(&update).await?;
+        self.execute("COMMIT").await
+    }
+
+    fn is_closed(&self) -> bool {
+        false
+    }
+
+    async fn close(self) {
+        if let Err(error) = self.0.close().await {
+            tracing::debug!(%error, "cannot close the SQLite connection cleanly");
+        }
+    }
+}

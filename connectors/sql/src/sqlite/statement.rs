@@ -1,0 +1,273 @@
+//! Builds the statements and bound values for a write step.
+
+use hermod_sdk::ColumnKind;
+
+use crate::sink::{
+    coalesce::{SqlStatementKind, SqlWriteStep},
+    history::{self, HistorySqlDialect},
+    table::{SqlTableColumn, SqlTargetTable},
+    value::{SqlParameterValue, SqlRowCell, integer_literal},
+};
+
+/// Maximum number of bound values per statement.
+///
+/// Source: SQLite, "Implementation Limits", `SQLITE_MAX_VARIABLE_NUMBER`.
+const VALUES_MAX: usize = 32_766;
+
+/// A statement and its bound values.
+pub(crate) struct SqliteBoundStatement {
+    pub(crate) sql: String,
+    pub(crate) values: Vec<SqliteBindValue>,
+}
+
+/// A value in one of SQLite's storage classes.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum SqliteBindValue {
+    Null,
+    Integer(i64),
+    Real(f64),
+    Text(String),
+    Blob(Vec<u8>),
+}
+
+/// Quotes an identifier.
+pub(crate) fn quote_identifier(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Returns the statements for a step, each with as many rows as fit.
+pub(crate) fn build_statements(
+    step: &SqlWriteStep<'_>,
+) -> Result<Vec<SqliteBoundStatement>, String> {
+    let table = &step.table.sql;
+    let names = join_columns(step, ", ", |_| true, str::to_owned);
+    let keys = join_columns(step, ", ", is_key, str::to_owned);
+    let chunk = |head: &str, tail: &str| chunked_statements(step, head, tail);
+    match step.action {
+        SqlStatementKind::Truncate { .. } => Ok(vec![SqliteBoundStatement {
+            sql: format!("DELETE FROM {table}"),
+            values: Vec::new(),
+        }]),
+        _ if step.rows.is_empty() => Ok(Vec::new()),
+        SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => history_statements(step),
+        SqlStatementKind::Delete => chunk(
+            &format!("DELETE FROM {table} WHERE ({keys}) IN (VALUES "),
+            ")",
+        ),
+        SqlStatementKind::Insert => chunk(&format!("INSERT INTO {table} ({names}) VALUES "), ""),
+        SqlStatementKind::Upsert => {
+            let set = join_columns(step, ", ", is_non_key, |name| {
+                format!("{name} = excluded.{name}")
+            });
+            let action = match &*set {
+                "" => "DO NOTHING".to_owned(),
+                set => format!("DO UPDATE SET {set}"),
+            };
+            let head = format!("INSERT INTO {table} ({names}) VALUES ");
+            chunk(&head, &format!(" ON CONFLICT ({keys}) {action}"))
+        }
+        // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
+        SqlStatementKind::Patch | SqlStatementKind::Update => per_row_statements(step, &names),
+    }
+}
+
+/// History statements that read the incoming rows from a `VALUES` subquery.
+struct SqliteHistoryDialect(String);
+
+impl HistorySqlDialect for SqliteHistoryDialect {
+    fn name(&self, name: &str) -> String {
+        quote_identifier(name)
+    }
+
+    fn value(&self, at: usize) -> String {
+        format!("s.c{at}")
+    }
+
+    fn rows(&self) -> &str {
+        &self.0
+    }
+
+    fn update(&self, table: &str, set: &[(String, String)], condition: &str) -> String {
+        let set = set.iter().map(|(name, value)| format!("{name} = {value}"));
+        let set = set.collect::<Vec<_>>().join(", ");
+        format!(
+            "UPDATE {table} AS t SET {set} FROM {} WHERE {condition}",
+            self.0
+        )
+    }
+
+    fn delete(&self, table: &str, condition: &str) -> String {
+        format!(
+            "DELETE FROM {table} AS t WHERE EXISTS (SELECT 1 FROM {} WHERE {condition})",
+            self.0
+        )
+    }
+
+    fn differs(&self, _: &SqlTableColumn, one: &str, other: &str) -> String {
+        format!("{one} IS NOT {other}")
+    }
+}
+
+fn history_statements(step: &SqlWriteStep<'_>) -> Result<Vec<SqliteBoundStatement>, String> {
+    let names = step.columns.iter().enumerate();
+    let names = names.map(|(nth, at)| format!("column{} AS c{at}", nth + 1));
+    let names = names.collect::<Vec<_>>().join(", ");
+    let mut all = Vec::new();
+    for part in chunked_statements(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s")? {
+        let statements =
+            history::statements(step, &SqliteHistoryDialect(part.sql)).unwrap_or_default();
+        all.extend(statements.into_iter().map(|sql| SqliteBoundStatement {
+            sql,
+            values: part.values.clone(),
+        }));
+    }
+    Ok(all)
+}
+
+fn per_row_statements(
+    step: &SqlWriteStep<'_>,
+    names: &str,
+) -> Result<Vec<SqliteBoundStatement>, String> {
+    let table = &step.table.sql;
+    // Number the parameters by column, so that both statements can share the same values.
+    let number = |name: &str| {
+        let columns = step.columns.iter().map(|at| &step.table.columns[*at]);
+        let index = columns
+            .into_iter()
+            .position(|column| quote_identifier(&column.spec.name) == name);
+        format!("?{}", index.unwrap_or_default() + 1)
+    };
+    let equal = join_columns(step, " AND ", is_key, |name| {
+        format!("{name} = {}", number(name))
+    });
+    let set = join_columns(step, ", ", is_non_key, |name| {
+        format!("{name} = {}", number(name))
+    });
+    let values = join_columns(step, ", ", |_| true, number);
+    let mut statements = Vec::new();
+    for row in &step.rows {
+        let bound = step
+            .columns
+            .iter()
+            .map(|at| bind_value(row[*at], step.table, *at));
+        let bound = bound.collect::<Result<Vec<_>, _>>()?;
+        if !set.is_empty() {
+            statements.push(SqliteBoundStatement {
+                sql: format!("UPDATE {table} SET {set} WHERE {equal}"),
+                values: bound.clone(),
+            });
+        }
+        if step.action == SqlStatementKind::Patch {
+            let missing = format!("NOT EXISTS (SELECT 1 FROM {table} WHERE {equal})");
+            statements.push(SqliteBoundStatement {
+                sql: format!("INSERT INTO {table} ({names}) SELECT {values} WHERE {missing}"),
+                values: bound,
+            });
+        }
+    }
+    Ok(statements)
+}
+
+fn chunked_statements(
+    step: &SqlWriteStep<'_>,
+    head: &str,
+    tail: &str,
+) -> Result<Vec<SqliteBoundStatement>, String> {
+    let width = step.columns.len().max(1);
+    let placeholders = format!("({})", vec!["?"; width].join(","));
+    let chunks = step.rows.chunks((VALUES_MAX / width).max(1));
+    let statement = |rows: &[std::borrow::Cow<'_, [SqlRowCell<'_>]>]| {
+        let mut values = Vec::with_capacity(rows.len() * width);
+        for row in rows {
+            for at in &step.columns {
+                values.push(bind_value(row[*at], step.table, *at)?);
+            }
+        }
+        let rows = vec![&*placeholders; rows.len()].join(",");
+        Ok(SqliteBoundStatement {
+            sql: format!("{head}{rows}{tail}"),
+            values,
+        })
+    };
+    chunks.map(statement).collect()
+}
+
+/// Converts a cell for its column, and rejects values that the column would alter.
+///
+/// Source: SQLite, "Datatypes In SQLite", section 3: a column with numeric affinity converts text
+/// that looks like a number.
+fn bind_value(
+    cell: SqlRowCell<'_>,
+    table: &SqlTargetTable,
+    at: usize,
+) -> Result<SqliteBindValue, String> {
+    let column = &table.columns[at];
+    let kind = column.spec.kind;
+    let is_number = matches!(
+        kind,
+        ColumnKind::Integer | ColumnKind::Float | ColumnKind::Decimal
+    );
+    let lossy = |what: &str| {
+        let (name, native) = (&column.spec.name, &column.spec.native);
+        Err(format!(
+            "column `{name}` of {} is declared as {native}, which would alter {what}; declare it as TEXT",
+            table.sql
+        ))
+    };
+    Ok(match cell.value(column)? {
+        SqlParameterValue::Null => SqliteBindValue::Null,
+        SqlParameterValue::Boolean(value) if kind == ColumnKind::Text => {
+            SqliteBindValue::Text(value.to_string())
+        }
+        SqlParameterValue::Boolean(value) => SqliteBindValue::Integer(i64::from(value)),
+        SqlParameterValue::Number(number) if kind == ColumnKind::Text => {
+            SqliteBindValue::Text(number.to_owned())
+        }
+        SqlParameterValue::Number(number) => {
+            if let Ok(integer) = integer_literal(number).parse() {
+                return Ok(SqliteBindValue::Integer(integer));
+            }
+            let digits = number.bytes().filter(u8::is_ascii_digit).count();
+            match number.parse::<f64>() {
+                // An `f64` holds 15 digits exactly. Values from a float source have at most 17
+                // significant digits.
+                Ok(real) if real.is_finite() && (digits <= 15 || kind == ColumnKind::Float) => {
+                    SqliteBindValue::Real(real)
+                }
+                _ => return lossy("a number with this many digits"),
+            }
+        }
+        SqlParameterValue::Text(text) => {
+            let is_lossy = |number: f64| {
+                let integer = text.parse::<i64>().ok().map(|integer| integer.to_string());
+                integer.unwrap_or_else(|| number.to_string()) != *text
+            };
+            if is_number && text.trim().parse::<f64>().is_ok_and(is_lossy) {
+                return lossy("text that looks like a number");
+            }
+            SqliteBindValue::Text(text.into_owned())
+        }
+        SqlParameterValue::Json(text) => SqliteBindValue::Text(text.into_owned()),
+        SqlParameterValue::Bytes(bytes) => SqliteBindValue::Blob(bytes.into_owned()),
+    })
+}
+
+fn join_columns(
+    step: &SqlWriteStep<'_>,
+    separator: &str,
+    include: impl Fn(&SqlTableColumn) -> bool,
+    render: impl Fn(&str) -> String,
+) -> String {
+    let columns = step.columns.iter().map(|at| &step.table.columns[*at]);
+    let items = columns.filter(|column| include(column));
+    let items = items.map(|column| render(&quote_identifier(&column.spec.name)));
+    items.collect::<Vec<_>>().join(separator)
+}
+
+fn is_key(column: &SqlTableColumn) -> bool {
+    column.spec.key
+}
+
+fn is_non_key(column: &SqlTableColumn) -> bool {
+    !column.spec.key
+}

@@ -1,0 +1,13 @@
+//! HTTP connectors: the `http` sink sends messages to a service, and the `http` source ([`source`])
+//! polls one for records.
+
+mod error;
+mod response;
+mod sink;
+pub mod source;
+
+pub(crate) use error::response_error;
+pub(crate) use response::result::outcome_from_reply;
+pub use sink::HttpSink;
+pub use sink::config::{HttpMethod, HttpMode, HttpOptions, HttpSinkConfig};
+pub use sink::connector::HttpSinkConnector;

@@ -1,0 +1,107 @@
+//! Classifies error responses for connectors that read from a service.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use hermod_connectors_kit::{
+    connection::web::{LimitedBody, SecretRedactor},
+    http_status::retry_after,
+};
+use hermod_sdk::{ConnectorError, ErrorKind};
+use reqwest::{
+    StatusCode,
+    header::{HeaderMap, LOCATION},
+};
+
+use super::response::{HttpSinkResponse, RequestTraits};
+
+/// Upper bound for a rate limit reset announced by the service; the request is retried after this
+/// time.
+const RATE_LIMIT_WAIT_MAX: Duration = Duration::from_hours(1);
+/// Values above this are Unix timestamps, not delays.
+const EPOCH_MIN: u64 = 1_000_000_000;
+
+/// Returns the error for an unsuccessful response. A read is never the fault of one message, so the
+/// kind is never `Rejected`.
+pub(crate) fn response_error(
+    request: &str,
+    status: StatusCode,
+    headers: &HeaderMap,
+    body: LimitedBody,
+    credentials: &SecretRedactor,
+) -> ConnectorError {
+    let limit = rate_limit_wait(headers, SystemTime::now());
+    let location = headers.get(LOCATION).and_then(|to| to.to_str().ok());
+    let response = HttpSinkResponse {
+        status,
+        retry_after: retry_after(headers, SystemTime::now()).or(limit),
+        location: location.map(str::to_owned),
+        body: body.bytes,
+        truncated: body.truncated,
+    };
+    let Some(error) = response.error(request, RequestTraits::default()) else {
+        let message = format!("{request} returned unexpected status {status}");
+        return ConnectorError::new(ErrorKind::Auth, message);
+    };
+    let kind = match error.kind() {
+        // Some services respond with 403 when a rate limit is reached.
+        ErrorKind::Auth if status == StatusCode::FORBIDDEN && limit.is_some() => {
+            ErrorKind::Throttled
+        }
+        ErrorKind::Rejected => ErrorKind::Auth,
+        kind => kind,
+    };
+    let redacted = ConnectorError::new(kind, credentials.redact(error.to_string()));
+    match error.retry_after() {
+        Some(wait) => redacted.with_retry_after(wait),
+        None => redacted,
+    }
+}
+
+/// Returns the time until the rate limit resets, if the service reports that no requests remain.
+fn rate_limit_wait(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+    let number = |name: &str| {
+        let names = [format!("x-ratelimit-{name}"), format!("ratelimit-{name}")];
+        let value = names.iter().find_map(|name| headers.get(name))?;
+        value.to_str().ok()?.trim().parse::<u64>().ok()
+    };
+    if number("remaining")? > 0 {
+        return None;
+    }
+    let reset = number("reset")?;
+    let wait = if reset < EPOCH_MIN {
+        Duration::from_secs(reset)
+    } else {
+        let until = UNIX_EPOCH + Duration::from_secs(reset);
+        until.duration_since(now).unwrap_or_default()
+    };
+    Some(wait.min(RATE_LIMIT_WAIT_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_rate_limit_reset_as_delay_or_timestamp() {
+        let now = UNIX_EPOCH + Duration::from_secs(2_000_000_000);
+        let wait = |pairs: &[(&'static str, &'static str)]| {
+            let pairs = pairs
+                .iter()
+                .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
+            rate_limit_wait(&pairs.collect(), now).map(|wait| wait.as_secs())
+        };
+        let none = ("x-ratelimit-remaining", "0");
+        assert_eq!(wait(&[none, ("x-ratelimit-reset", "2000000042")]), Some(42));
+        assert_eq!(wait(&[none, ("x-ratelimit-reset", "1")]), Some(1));
+        assert_eq!(
+            wait(&[("ratelimit-remaining", "0"), ("ratelimit-reset", "7")]),
+            Some(7)
+        );
+        assert_eq!(wait(&[none, ("x-ratelimit-reset", "1999999999")]), Some(0));
+        assert_eq!(
+            wait(&[("x-ratelimit-remaining", "3"), ("x-ratelimit-reset", "9")]),
+            None
+        );
+        assert_eq!(wait(&[none]), None);
+    }
+}

@@ -1,0 +1,339 @@
+//! The `http` sink.
+//!
+//! The sink classifies responses as follows. 2xx means written. 408, 425, 5xx and all network
+//! errors are `Unavailable`, and 429 is `Throttled`; both honor `Retry-After`. 3xx and statuses
+//! that concern the endpoint (401 to 405, 407, 410, 421, 426, and 415 and 431 if the content type
+//! and headers are the same for all messages) pause the sink until an operator intervenes (`Auth`).
+//! 409 is retried while a request with the same key is in flight. Any other 4xx rejects the
+//! request; the engine bisects a rejected batch to isolate the offending message. The body of a
+//! successful response is inspected too, because individual messages may have failed ([`result`](super::response::result)).
+//!
+//! Every request carries an `Idempotency-Key`, which is the message ID or, for a batch, a hash of
+//! all its IDs. A service that supports these keys processes a retried request only once.
+
+mod body;
+pub(crate) mod config;
+pub(crate) mod connector;
+
+use std::time::{Duration, Instant, SystemTime};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use hermod_connectors_kit::{
+    connection::web::{LimitedBody, SecretRedactor, describe_request_error, display_url},
+    http_status::retry_after,
+};
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome, Sink, SinkWriteResult,
+    TraceContext,
+};
+use reqwest::{
+    Client, Method,
+    header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue},
+};
+use url::Url;
+
+use super::response::{HttpSinkResponse, RequestTraits};
+use body::{BatchBody, content_type, idempotency_key};
+use config::HttpMode;
+
+/// Maximum number of response bytes to read.
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
+/// Additional response bytes to read for each message that has its own result.
+const ITEM_BYTES_MAX: usize = 4 << 10;
+/// Above this size, per-message headers are considered the cause of oversized request headers.
+const MESSAGE_HEADER_BYTES_TYPICAL: usize = 256;
+/// After this many consecutive rejections, an unsupported content type is no longer blamed on
+/// individual messages.
+const CONSECUTIVE_REJECTIONS_MAX: u32 = 10;
+
+/// Sends messages to an HTTP service.
+///
+/// # Durability
+/// Confirms `accepted`: the service responded with 2xx. Durability beyond that is up to the
+/// service.
+pub struct HttpSink {
+    client: Client,
+    method: Method,
+    url: Url,
+    mode: HttpMode,
+    format: OutputFormat,
+    content_type: Option<HeaderValue>,
+    items: Option<String>,
+    timeout: Duration,
+    /// The key of a request that got no response, and the time until which the server may still be
+    /// processing it.
+    unanswered: Option<(String, Instant)>,
+    /// The key of the last rejected message, and the number of rejections since the last success.
+    rejections: (String, u32),
+    credentials: SecretRedactor,
+}
+
+/// Returns the headers that propagate a message's trace context to the server.
+fn trace_headers(message: &Message) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    for name in [TraceContext::HEADER, TraceContext::STATE] {
+        let mut all = message.headers().iter();
+        let found = all.find(|(existing, _)| existing.eq_ignore_ascii_case(name));
+        if let Some(value) = found.and_then(|(_, value)| HeaderValue::from_bytes(value).ok()) {
+            headers.insert(HeaderName::from_static(name), value);
+        }
+    }
+    headers
+}
+
+impl HttpSink {
+    /// Sends one request per message and stops at the first failure, so that later messages cannot
+    /// overtake it (I4).
+    async fn write_single(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let mut outcomes = Vec::with_capacity(batch.records.len());
+        for record in &batch.records {
+            let message = &record.message;
+            let body = self.format.body(message);
+            let key = idempotency_key(&message.id);
+            let (content_type, is_own) = self.content_type_for(message);
+            let own = RequestTraits {
+                content_type: is_own && self.rejections.1 < CONSECUTIVE_REJECTIONS_MAX,
+                long_header: content_type.len() + key.len() > MESSAGE_HEADER_BYTES_TYPICAL,
+                in_flight: self.in_flight(&key),
+            };
+            let sent = self
+                .send(
+                    (body, trace_headers(message)),
+                    &key,
+                    content_type,
+                    RESPONSE_BYTES_MAX,
+                )
+                .await
+                .and_then(|response| self.parse_outcomes(&response, own, &[message]));
+            let error = match sent {
+                Ok(SinkWriteResult::All) => {
+                    self.rejections.1 = 0;
+                    outcomes.push(RecordOutcome::Written);
+                    continue;
+                }
+                Ok(SinkWriteResult::Each(own)) => {
+                    outcomes.extend(own);
+                    break;
+                }
+                Err(error) => error,
+            };
+            if error.kind() == ErrorKind::Rejected {
+                // The message is retried before it becomes a dead letter, so count it only once.
+                if self.rejections.0 != key {
+                    self.rejections = (key, self.rejections.1 + 1);
+                }
+                let reason = error.report();
+                outcomes.push(RecordOutcome::Rejected { reason });
+            } else if outcomes.is_empty() {
+                return Err(error);
+            } else {
+                outcomes.push(RecordOutcome::Retry {
+                    reason: error.report(),
+                    after: error.retry_after(),
+                });
+            }
+            break;
+        }
+        if outcomes.len() == batch.records.len()
+            && outcomes
+                .iter()
+                .all(|outcome| *outcome == RecordOutcome::Written)
+        {
+            return Ok(SinkWriteResult::All);
+        }
+        outcomes.resize_with(batch.records.len(), || RecordOutcome::Retry {
+            reason: "an earlier message in the batch was not accepted".to_owned(),
+            after: None,
+        });
+        Ok(SinkWriteResult::Each(outcomes))
+    }
+
+    async fn write_batch(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let mut body = BatchBody::encode(self.mode, self.format, batch);
+        if body.count == 0 {
+            return Ok(body.merge(SinkWriteResult::Each(Vec::new())));
+        }
+        let content_type = self.content_type.clone().unwrap_or_else(|| {
+            HeaderValue::from_static(match self.mode {
+                HttpMode::Ndjson => "application/x-ndjson",
+                HttpMode::Single | HttpMode::JsonArray => "application/json",
+            })
+        });
+        let response_bytes_max = RESPONSE_BYTES_MAX + body.count * ITEM_BYTES_MAX;
+        let traits = RequestTraits {
+            in_flight: self.in_flight(&body.key),
+            ..RequestTraits::default()
+        };
+        let bytes = std::mem::take(&mut body.bytes);
+        let response = self
+            .send(
+                (bytes, HeaderMap::new()),
+                &body.key,
+                content_type,
+                response_bytes_max,
+            )
+            .await?;
+        let written = self.parse_outcomes(&response, traits, &body.messages(batch))?;
+        Ok(body.merge(written))
+    }
+
+    /// Determines the outcome of each message from the response (I3).
+    fn parse_outcomes(
+        &self,
+        response: &HttpSinkResponse,
+        traits: RequestTraits,
+        sent: &[&Message],
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        if let Some(error) = response.error(&self.describe_request(), traits) {
+            return Err(self.redact(&error));
+        }
+        let written = match &self.items {
+            Some(items) => response.outcomes_at_pointer(items, sent),
+            None => response.detect_outcomes(sent),
+        };
+        written
+            .map(|written| self.redact_outcomes(written))
+            .map_err(|error| self.redact(&error))
+    }
+
+    /// Returns whether the server may still be processing an earlier request with this key.
+    fn in_flight(&self, key: &str) -> bool {
+        let unanswered = self.unanswered.as_ref();
+        unanswered.is_some_and(|(existing, until)| existing == key && Instant::now() < *until)
+    }
+
+    /// Sends one request and reads the response up to a size limit.
+    async fn send(
+        &mut self,
+        body: (Bytes, HeaderMap),
+        key: &str,
+        content_type: HeaderValue,
+        response_bytes_max: usize,
+    ) -> Result<HttpSinkResponse, ConnectorError> {
+        let response = self
+            .exchange(body, key, content_type, response_bytes_max)
+            .await;
+        if response.is_err() && !self.in_flight(key) {
+            // The server abandons a request some time after the client does, if at all.
+            self.unanswered = Some((key.to_owned(), Instant::now() + 2 * self.timeout));
+        }
+        response
+    }
+
+    async fn exchange(
+        &self,
+        (body, headers): (Bytes, HeaderMap),
+        key: &str,
+        content_type: HeaderValue,
+        response_bytes_max: usize,
+    ) -> Result<HttpSinkResponse, ConnectorError> {
+        let failed = |error: reqwest::Error| {
+            let what = if error.is_timeout() {
+                "timed out"
+            } else {
+                "failed"
+            };
+            let message = format!("{} {what}", self.describe_request());
+            ConnectorError::new(
+                hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
+                message,
+            )
+            .with_source(describe_request_error(error))
+        };
+        let mut response = self
+            .client
+            .request(self.method.clone(), self.url.clone())
+            .headers(headers)
+            .header(CONTENT_TYPE, content_type)
+            .header("idempotency-key", key)
+            .body(body)
+            .send()
+            .await
+            .map_err(failed)?;
+        let status = response.status();
+        let body = LimitedBody::read(&mut response, response_bytes_max).await;
+        let LimitedBody {
+            bytes,
+            truncated: cut,
+        } = body.map_err(failed)?;
+        let header = |name| response.headers().get(name)?.to_str().ok();
+        Ok(HttpSinkResponse {
+            status,
+            retry_after: retry_after(response.headers(), SystemTime::now()),
+            location: header("location")
+                .filter(|_| status.is_redirection())
+                .map(str::to_owned),
+            body: bytes,
+            truncated: cut,
+        })
+    }
+
+    /// Returns the content type for a message's request, and whether it is specific to that
+    /// message.
+    fn content_type_for(&self, message: &Message) -> (HeaderValue, bool) {
+        if let Some(configured) = &self.content_type {
+            return (configured.clone(), false);
+        }
+        let from_message = match self.format {
+            OutputFormat::Payload => content_type(message),
+            OutputFormat::Json => None,
+        };
+        let default_type = HeaderValue::from_static("application/json");
+        match from_message.and_then(|text| HeaderValue::from_str(text).ok()) {
+            Some(from_message) => {
+                let is_message_specific = from_message != default_type;
+                (from_message, is_message_specific)
+            }
+            None => (default_type, false),
+        }
+    }
+
+    /// Describes the request without its query string, which may contain a token (I10).
+    fn describe_request(&self) -> String {
+        format!("{} `{}`", self.method, display_url(&self.url))
+    }
+
+    /// Redacts our credentials from an error, because some services echo the request (I10).
+    fn redact(&self, error: &ConnectorError) -> ConnectorError {
+        let text = self.credentials.redact(error.report());
+        let redacted = ConnectorError::new(error.kind(), text);
+        match error.retry_after() {
+            Some(wait) => redacted.with_retry_after(wait),
+            None => redacted,
+        }
+    }
+
+    fn redact_outcomes(&self, written: SinkWriteResult) -> SinkWriteResult {
+        let SinkWriteResult::Each(mut outcomes) = written else {
+            return written;
+        };
+        for outcome in &mut outcomes {
+            if let RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } =
+                outcome
+            {
+                *reason = self.credentials.redact(std::mem::take(reason));
+            }
+        }
+        SinkWriteResult::Each(outcomes)
+    }
+}
+
+#[async_trait]
+impl Sink for HttpSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        match self.mode {
+            HttpMode::Single => self.write_single(batch).await,
+            HttpMode::Ndjson | HttpMode::JsonArray => self.write_batch(batch).await,
+        }
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        // Nothing is buffered: `write` returns only after the responses arrive.
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+}

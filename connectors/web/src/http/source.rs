@@ -1,0 +1,128 @@
+//! The `http` source, which polls a service for records.
+//!
+//! One *poll* reads all pages of a list. Its records count as durably read only once the whole poll
+//! completes, because services sort arbitrarily and page tokens expire within minutes. The position
+//! therefore holds the state committed by the last complete poll, plus the count and a fingerprint
+//! of the records emitted by the current one.
+//!
+//! - [`config`]: user configuration; [`check`]: preflight checks.
+//! - [`poller`]: the polling task; [`request`]: a single request; [`pagination`]: pagination.
+//! - [`lookup`]: keyed document lookups for workflow steps.
+//! - [`records`]: response parsing; [`watermark`]: timestamps and numbers that track changes;
+//!   [`position`]: the source position.
+
+mod check;
+mod config;
+mod lookup;
+mod pagination;
+mod poller;
+mod position;
+mod records;
+mod request;
+mod watermark;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use hermod_connectors_kit::connection::relay::SourceRelay;
+use hermod_sdk::{
+    ConfigProblems, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, Lookup, LookupQuery, Message, Position, PreflightFinding, ReadLimit,
+    ReadOutcome, SinkDurability, Source, SourceConnector, SourceContext, SourceReport,
+};
+
+use self::{lookup::HttpLookup, poller::HttpPoller};
+
+pub use config::{
+    HttpChangeTracking, HttpFormat, HttpPagination, HttpSourceConfig, HttpSourceMethod,
+    HttpTimeFormat, HttpTimeUnit,
+};
+pub use position::HttpPosition;
+
+/// Maximum number of seen records for which every message carries a position. Larger positions are
+/// written once per read.
+const PER_MESSAGE_SEEN_MAX: usize = 32;
+
+/// Polls an HTTP service for records.
+pub struct HttpPollingSource(SourceRelay<HttpPosition>);
+
+#[async_trait]
+impl Source for HttpPollingSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        self.0.read(limit).await
+    }
+
+    fn mark_each(&mut self, each: bool) {
+        self.0.mark_each(each);
+    }
+
+    /// Does nothing: the service keeps its records regardless of who has read them.
+    async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
+        Ok(())
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        self.0.close().await;
+        Ok(())
+    }
+
+    fn report(&self) -> SourceReport {
+        self.0.report()
+    }
+}
+
+#[async_trait]
+impl SourceConnector for HttpPollingSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "http",
+        title: "HTTP polling",
+        summary: "Polls an HTTP API for records, with support for pagination.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: true,
+        partial: false,
+    };
+    type Config = HttpSourceConfig;
+    type At = HttpPosition;
+
+    async fn open(
+        config: Self::Config,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> Result<Self, ConnectorError> {
+        let resume_at = position.map(|position| position.decode()).transpose()?;
+        let poller = HttpPoller::open(&config, resume_at.unwrap_or_default())?;
+        let is_short = |resume_at: &HttpPosition| resume_at.known.len() <= PER_MESSAGE_SEEN_MAX;
+        let run = |sender| poller.run(sender);
+        Ok(Self(SourceRelay::start(cx.generation, is_short, run)))
+    }
+
+    fn lookup(
+        config: &Self::Config,
+        question: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        Ok(Arc::new(HttpLookup::new(config, question)?))
+    }
+
+    async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
+        check::probe(config).await
+    }
+
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::check(config).await
+    }
+
+    async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
+        check::discover(config).await
+    }
+
+    async fn sample(
+        config: &Self::Config,
+        _dataset: &Dataset,
+        messages: usize,
+    ) -> Result<Vec<Message>, ConnectorError> {
+        check::sample(config, messages).await
+    }
+}

@@ -1,0 +1,426 @@
+//! Pagination strategies.
+
+use std::collections::{HashMap, HashSet};
+
+use hermod_connectors_kit::connection::web::display_url;
+use hermod_sdk::{ConnectorError, ErrorKind, get_path};
+use reqwest::header::{HeaderMap, LINK};
+use serde_json::Value;
+use url::Url;
+
+use super::{
+    config::HttpPagination,
+    records::{PolledRecord, RecordPage},
+    request::PageRequest,
+};
+
+/// Iterates over the pages of one poll.
+pub(crate) struct HttpPaginator<'a> {
+    pages: Option<&'a HttpPagination>,
+    first: PageRequest,
+    /// Fingerprints of this poll's requests. A repeated request would loop forever.
+    requested: HashSet<u64>,
+    /// The page number, or the offset of the page's first record.
+    at: u64,
+    /// Fingerprints of the previous page's records.
+    previous: Vec<u64>,
+    /// Whether the last request stepped back because records had shifted.
+    is_backtracking: bool,
+}
+
+impl<'a> HttpPaginator<'a> {
+    /// Starts at the first page.
+    pub(crate) fn new(pages: Option<&'a HttpPagination>, mut first: PageRequest) -> Self {
+        let mut at = 0;
+        if let Some(HttpPagination::Number {
+            parameter,
+            first: number,
+        }) = pages
+        {
+            at = *number;
+            first.set(parameter, &at.to_string());
+        }
+        if let Some(HttpPagination::Offset { parameter }) = pages {
+            first.set(parameter, "0");
+        }
+        Self {
+            pages,
+            requested: HashSet::from([first.fingerprint()]),
+            first,
+            at,
+            previous: Vec::new(),
+            is_backtracking: false,
+        }
+    }
+
+    pub(crate) fn first(&self) -> PageRequest {
+        self.first.clone()
+    }
+
+    /// Drops records that the previous page already contained, and returns the next request.
+    pub(crate) fn next_request(
+        &mut self,
+        request: &PageRequest,
+        headers: &HeaderMap,
+        page: &mut RecordPage,
+    ) -> Result<Option<PageRequest>, ConnectorError> {
+        let next = match self.pages {
+            None => None,
+            Some(HttpPagination::Link {}) => next_link(headers)
+                .map(|link_url| follow(request, &link_url))
+                .transpose()?,
+            Some(HttpPagination::Next { path }) => token(&page.document, path)
+                .map(|link_url| follow(request, &link_url))
+                .transpose()?,
+            Some(HttpPagination::Cursor { path, parameter }) => {
+                token(&page.document, path).map(|token| {
+                    let mut next = self.first.clone();
+                    next.set(parameter, &token);
+                    next
+                })
+            }
+            Some(HttpPagination::Number { parameter, .. }) => {
+                return self.next_number(parameter, page);
+            }
+            Some(HttpPagination::Offset { parameter }) => return self.next_offset(parameter, page),
+        };
+        if let Some(next) = &next
+            && !self.requested.insert(next.fingerprint())
+        {
+            let message = format!(
+                "page {} of `{}` links to a next page that was already read",
+                self.requested.len(),
+                display_url(&request.url)
+            );
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+                "check `pages`: the service must return a different cursor or URL for each \
+                 page, and none on the last",
+            ));
+        }
+        Ok(next)
+    }
+
+    fn next_number(
+        &mut self,
+        parameter: &str,
+        page: &mut RecordPage,
+    ) -> Result<Option<PageRequest>, ConnectorError> {
+        let records = fingerprints(page);
+        if records.is_empty() {
+            return Ok(None);
+        }
+        if records == self.previous {
+            let Some(HttpPagination::Number { first, .. }) = self.pages else {
+                return Ok(None);
+            };
+            if self.at == first + 1 {
+                return Err(repeated_page_error(parameter));
+            }
+            // Past the end, some services repeat the last page.
+            page.records.clear();
+            return Ok(None);
+        }
+        self.previous = records;
+        self.at += 1;
+        Ok(Some(self.current_request(parameter)))
+    }
+
+    /// Each page overlaps the previous one by one record. If it does not, records were deleted or
+    /// moved in between, and the paginator steps back until it finds a record it has seen.
+    fn next_offset(
+        &mut self,
+        parameter: &str,
+        page: &mut RecordPage,
+    ) -> Result<Option<PageRequest>, ConnectorError> {
+        let records = fingerprints(page);
+        let count = records.len() as u64;
+        let is_first = self.previous.is_empty() && !self.is_backtracking;
+        if is_first && records.is_empty() {
+            return Ok(None);
+        }
+        if is_first && count == 1 {
+            // Single-record pages leave no room for an overlap.
+            self.at += 1;
+            return Ok(Some(self.current_request(parameter)));
+        }
+        let overlaps = !records.is_empty() && records.first() == self.previous.last();
+        if overlaps && count == 1 {
+            page.records.clear();
+            return Ok(None);
+        }
+        let is_second = self.at + 1 == count && !self.is_backtracking;
+        if is_second && records == self.previous {
+            return Err(repeated_page_error(parameter));
+        }
+        if overlaps {
+            page.records.remove(0);
+        } else if !is_first {
+            let has_overlap = remove_seen(&mut page.records, &self.previous);
+            if !has_overlap && self.at > 0 {
+                page.records.clear();
+                self.is_backtracking = true;
+                self.at = self.at.saturating_sub(self.previous.len().max(1) as u64);
+                return Ok(Some(self.current_request(parameter)));
+            }
+            if records.is_empty() {
+                return Ok(None);
+            }
+        }
+        self.is_backtracking = false;
+        self.previous = records;
+        self.at += count - 1;
+        Ok(Some(self.current_request(parameter)))
+    }
+
+    fn current_request(&self, parameter: &str) -> PageRequest {
+        let mut next = self.first.clone();
+        next.set(parameter, &self.at.to_string());
+        next
+    }
+}
+
+fn fingerprints(page: &RecordPage) -> Vec<u64> {
+    page.records
+        .iter()
+        .map(|record| record.fingerprint)
+        .collect()
+}
+
+/// Removes records that were already read, once per occurrence. Returns whether any were removed.
+fn remove_seen(records: &mut Vec<PolledRecord>, read: &[u64]) -> bool {
+    let mut counts: HashMap<u64, usize> = HashMap::new();
+    for number in read {
+        *counts.entry(*number).or_default() += 1;
+    }
+    let before = records.len();
+    records.retain(|record| match counts.get_mut(&record.fingerprint) {
+        Some(count) if *count > 0 => {
+            *count -= 1;
+            false
+        }
+        _ => true,
+    });
+    records.len() < before
+}
+
+fn repeated_page_error(parameter: &str) -> ConnectorError {
+    let message = format!(
+        "the second page has the same records as the first; the service appears to ignore `{parameter}`"
+    );
+    ConnectorError::new(ErrorKind::Auth, message)
+        .with_mend("set `pages` to a strategy that the service supports, or remove it if there is only one page")
+}
+
+/// Returns the cursor or URL in a response. On the last page it is missing or empty.
+fn token(document: &Value, path: &str) -> Option<String> {
+    match get_path(document, path)? {
+        Value::String(text) => (!text.is_empty()).then(|| text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        _ => None,
+    }
+}
+
+/// Returns the URL of the next page from the `Link` header.
+///
+/// Source: RFC 8288, section 3.
+pub(crate) fn next_link(headers: &HeaderMap) -> Option<String> {
+    let values = headers.get_all(LINK).into_iter();
+    let mut texts = values.filter_map(|value| value.to_str().ok());
+    texts.find_map(|text| {
+        let mut rest = text;
+        while let Some((_, link)) = rest.split_once('<') {
+            let (link_url, parameters) = link.split_once('>')?;
+            // The next link starts after a comma. A quoted comma is not a separator, but `rel`
+            // never contains one.
+            let link_parameters = parameters.split(",<").next().unwrap_or_default();
+            let link_parameters = link_parameters.split(", <").next().unwrap_or_default();
+            if link_parameters.split(';').any(is_next) {
+                return Some(link_url.to_owned());
+            }
+            rest = parameters;
+        }
+        None
+    })
+}
+
+fn is_next(parameter: &str) -> bool {
+    let Some((name, value)) = parameter.split_once('=') else {
+        return false;
+    };
+    let value = value.trim().trim_matches('"');
+    name.trim().eq_ignore_ascii_case("rel")
+        && value
+            .split_ascii_whitespace()
+            .any(|word| word.eq_ignore_ascii_case("next"))
+}
+
+/// Builds the request for a URL returned by the service. It must have the configured origin,
+/// because every request carries credentials.
+fn follow(request: &PageRequest, link_url: &str) -> Result<PageRequest, ConnectorError> {
+    let origin_error = |target: &str| {
+        let message = format!(
+            "the next page link points to {target}; it is not followed, because credentials for \
+             `{}` are never sent to another origin",
+            display_url(&request.url)
+        );
+        ConnectorError::new(ErrorKind::Auth, message)
+    };
+    let url = request.url.join(link_url);
+    let mut url = url.map_err(|_| origin_error("an invalid URL"))?;
+    let is_downgrade = url.scheme() == "http" && request.url.scheme() == "https";
+    if is_downgrade && url.port().is_none() {
+        // A service behind a proxy may not know that it was reached over TLS.
+        url.set_scheme("https").ok();
+        url.set_port(request.url.port()).ok();
+    }
+    let origin = |url: &Url| {
+        let host = url.host_str().map(str::to_owned);
+        (url.scheme().to_owned(), host, url.port_or_known_default())
+    };
+    if origin(&url) != origin(&request.url) {
+        return Err(origin_error(&format!("`{}`", display_url(&url))));
+    }
+    Ok(PageRequest {
+        url,
+        body: request.body.clone(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn parses_next_link_header_variants() {
+        let next = |text: &str| next_link(&HeaderMap::from_iter([(LINK, text.parse().unwrap())]));
+        let link_url = Some("/list?page=2".to_owned());
+        for text in [
+            r#"</list?page=2>; rel="next""#,
+            r#"</list?page=1>; rel="prev", </list?page=2>; rel="next", </list?page=9>; rel="last""#,
+            r#"</a,b>;rel=last,</list?page=2>;title="x";REL=Next"#,
+            r#"</list?page=2>; rel="section next""#,
+        ] {
+            assert_eq!(next(text), link_url, "{text}");
+        }
+        for text in [
+            r#"</list>; rel="last""#,
+            "</list>",
+            "rel=next",
+            "</list; rel=next",
+            r#"</l>; title="next""#,
+        ] {
+            assert_eq!(next(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn does_not_follow_links_to_other_origins() {
+        let request = PageRequest {
+            url: "https://api.example.com/list?a=1".parse().unwrap(),
+            body: Value::Null,
+        };
+        let to = |link_url: &str| follow(&request, link_url).map(|ask| ask.url.to_string());
+        assert_eq!(to("?a=2").unwrap(), "https://api.example.com/list?a=2");
+        assert_eq!(
+            to("http://api.example.com/l").unwrap(),
+            "https://api.example.com/l"
+        );
+        assert_eq!(
+            to("https://api.example.com:443/l").unwrap(),
+            "https://api.example.com/l"
+        );
+        for link_url in [
+            "https://evil.example/list",
+            "//evil.example",
+            "https://api.example.com:8443/l",
+            "http://api.example.com:8080/l",
+            "file:///etc/passwd",
+            "https://",
+        ] {
+            assert_eq!(
+                to(link_url).unwrap_err().kind(),
+                ErrorKind::Auth,
+                "{link_url}"
+            );
+        }
+    }
+
+    /// Pages by `offset` through a list that changes between requests.
+    fn walk(size: usize, mut lists: Vec<Vec<u64>>) -> Vec<u64> {
+        let settings = json!({"type": "offset", "parameter": "skip"});
+        let settings = serde_json::from_value(settings).unwrap();
+        let request = PageRequest {
+            url: "http://a.example".parse().unwrap(),
+            body: Value::Null,
+        };
+        let mut pager = HttpPaginator::new(Some(&settings), request);
+        let mut next = Some(pager.first());
+        let (mut read, mut requests) = (Vec::new(), 0);
+        while let Some(request) = next {
+            requests += 1;
+            assert!(requests < 100, "no end: {read:?}");
+            let skip = request.url.query_pairs().last().unwrap().1.parse().unwrap();
+            let list = if lists.len() > 1 {
+                lists.remove(0)
+            } else {
+                lists[0].clone()
+            };
+            let record = |number: &u64| PolledRecord {
+                unreadable: None,
+                payload: "".into(),
+                id: None,
+                watermark: None,
+                fingerprint: *number,
+            };
+            let mut page = RecordPage {
+                records: list.iter().skip(skip).take(size).map(record).collect(),
+                document: Value::Null,
+            };
+            next = pager
+                .next_request(&request, &HeaderMap::new(), &mut page)
+                .unwrap();
+            read.extend(fingerprints(&page));
+        }
+        read
+    }
+
+    #[test]
+    fn offset_pagination_skips_nothing_when_list_changes() {
+        let ten: Vec<u64> = (1..=10).collect();
+        assert_eq!(walk(5, vec![ten.clone()]), ten);
+        assert_eq!(walk(3, vec![ten.clone()]), ten);
+        assert_eq!(walk(1, vec![ten.clone()]), ten);
+        assert_eq!(walk(5, vec![vec![7]]), [7]);
+        assert_eq!(walk(100, vec![ten.clone()]), ten);
+        assert!(walk(5, vec![Vec::new()]).is_empty());
+        let without = |deleted: &[u64]| -> Vec<u64> {
+            ten.iter()
+                .copied()
+                .filter(|one| !deleted.contains(one))
+                .collect()
+        };
+        for deleted in [
+            &[2][..],
+            &[1, 2, 3],
+            &[5],
+            &[4, 5],
+            &[1, 2, 3, 4, 5],
+            &[5, 6],
+            &[10],
+        ] {
+            let mut read = walk(5, vec![ten.clone(), without(deleted)]);
+            read.sort_unstable();
+            read.dedup();
+            let missing: Vec<_> = without(deleted)
+                .into_iter()
+                .filter(|one| !read.contains(one))
+                .collect();
+            assert!(missing.is_empty(), "{deleted:?}: {missing:?}");
+        }
+        let more: Vec<u64> = [100, 101].into_iter().chain(1..=10).collect();
+        let read = walk(5, vec![ten.clone(), more]);
+        assert_eq!(read, ten);
+    }
+}

@@ -1,0 +1,12 @@
+//! Sources and sinks for web protocols.
+//!
+//! This crate is internal; programs use `hermod-connectors`.
+//!
+//! - [`http`](mod@http): the polling source and the request sink.
+//! - [`push`]: the webhook, gRPC and GraphQL sources, which receive requests.
+//! - [`sse`] and [`websocket`]: streaming sources and sinks.
+
+pub mod http;
+pub mod push;
+pub mod sse;
+pub mod websocket;

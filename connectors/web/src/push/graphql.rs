@@ -1,0 +1,232 @@
+//! The `graphql` source: ingests the body of each `POST /api/graphql/PATH` as one message.
+
+use bytes::Bytes;
+use hermod_connectors_kit::text::key::ordering_key;
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Message, MessageMetadata, Payload, PushConnector,
+    PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
+    SinkDurability, Text,
+};
+use http::{HeaderMap, Method};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::push::{self, PushBody, api_key::ApiKey};
+
+/// Configuration of the `graphql` source.
+#[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GraphqlConfig {
+    /// Path of the endpoint under `/api/graphql/`.
+    #[schemars(length(min = 1, max = 200), example = &"orders")]
+    pub path: String,
+    /// API key that each request must send as `X-API-Key: KEY` or `Authorization: Bearer KEY`. If
+    /// unset, requests are not authenticated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_key: Option<Secret>,
+    /// Maximum size of a request body, both before and after decompression. Larger requests are
+    /// rejected with status 413.
+    #[serde(default = "push::default_body_bytes_max")]
+    #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
+    pub body_bytes_max: usize,
+    /// Header that carries the message ID. Retries with the same value get the same ID, so that
+    /// sinks can deduplicate them. If the header is absent, a UUIDv7 is generated.
+    #[serde(default = "push::default_id_header")]
+    #[schemars(extend("x-advanced" = true))]
+    pub id_header: String,
+    /// Dotted path of the body field to use as the ordering key, such as `variables.customer.id`. A
+    /// message without this field has no key, and is ordered relative to the whole stream.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-advanced" = true))]
+    pub key_field: Option<String>,
+    /// Header to use as the ordering key. Cannot be combined with `key_field`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("x-advanced" = true))]
+    pub key_header: Option<String>,
+}
+
+impl GraphqlConfig {
+    fn clean_path(&self) -> &str {
+        PushProtocol::Graphql.clean_path(&self.path)
+    }
+}
+
+impl ConnectorConfig for GraphqlConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        push::check_path(self.clean_path(), problems);
+        ApiKey::check_configured(self.api_key.as_ref(), problems);
+        push::check_header("/id_header", Some(&self.id_header), problems);
+        push::check_header("/key_header", self.key_header.as_ref(), problems);
+        if self.key_field.is_some() && self.key_header.is_some() {
+            problems.add(
+                "/key_header",
+                "cannot be combined with `key_field`; set only one of them",
+            );
+        }
+    }
+
+    fn example() -> Value {
+        json!({
+            "path": "orders",
+            "api_key": "${env:ORDERS_API_KEY}",
+            "key_field": "variables.customer.id",
+        })
+    }
+}
+
+/// An open GraphQL endpoint. It authenticates and validates requests; the engine appends the
+/// messages and responds.
+///
+/// Queries are not executed. The payload is the whole body, so `query`, `variables` and
+/// `operationName` are its fields; a bare query becomes `{"query": …}`. `table` is set to the path,
+/// and the payload's content type is stored in the `content_type` metadata.
+pub struct GraphqlSource {
+    config: GraphqlConfig,
+    table: Text,
+    api_key: Option<ApiKey>,
+}
+
+impl GraphqlSource {
+    fn key(&self, headers: &HeaderMap, payload: &mut Payload) -> Option<Bytes> {
+        if let Some(name) = &self.config.key_header {
+            let value = headers.get(name)?;
+            return Some(Bytes::copy_from_slice(value.as_bytes()));
+        }
+        ordering_key(payload, self.config.key_field.as_ref()?)
+    }
+}
+
+impl PushSource for GraphqlSource {
+    fn path(&self) -> &str {
+        &self.table
+    }
+
+    fn body_bytes_max(&self) -> usize {
+        self.config.body_bytes_max
+    }
+
+    fn accept(
+        &self,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> Result<Vec<Message>, PushRejection> {
+        if request.method != Method::POST {
+            return Err(malformed("only `POST` is supported"));
+        }
+        if body.len() > self.config.body_bytes_max {
+            let limit = self.config.body_bytes_max;
+            let message = format!("body exceeds the limit of {limit} bytes");
+            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
+        }
+        // Authenticate before parsing anything.
+        if let Some(key) = &self.api_key {
+            key.check(request.headers)?;
+        }
+        let id = push::message_id(request.headers, &self.config.id_header)?;
+        let body = PushBody::decode(request.headers, body, self.config.body_bytes_max)?;
+        let (mut payload, content_type) = parse_payload(&body)?;
+        let key = self.key(request.headers, &mut payload);
+        let mut message = Message::new(id, payload).with_table(self.table.clone());
+        message.key = key;
+        message
+            .metadata
+            .set(MessageMetadata::CONTENT_TYPE, content_type);
+        Ok(vec![message])
+    }
+}
+
+/// Parses a body according to its content type. Returns the JSON payload and its resulting content
+/// type.
+fn parse_payload<'a>(body: &'a PushBody<'_>) -> Result<(Payload, &'a str), PushRejection> {
+    let content_type = body.content_type.as_deref().unwrap_or_default();
+    let media_type = content_type.split(';').next().unwrap_or_default().trim();
+    if media_type.eq_ignore_ascii_case("application/json") {
+        let mut payload = Payload::from(body.bytes.clone());
+        validate_request(&mut payload)?;
+        return Ok((payload, content_type));
+    }
+    if media_type.eq_ignore_ascii_case("application/graphql") {
+        let query = std::str::from_utf8(&body.bytes);
+        let query = query.map_err(|_| malformed("the query is not UTF-8"))?;
+        check_query(query)?;
+        // Serialize now, because the log stores bytes.
+        let payload = Payload::from(json!({ "query": query }).to_string());
+        return Ok((payload, "application/json"));
+    }
+    Err(PushRejection::new(
+        PushRejectionKind::UnsupportedType,
+        "send `application/json`, or a bare query as `application/graphql`",
+    ))
+}
+
+/// Rejects JSON that is not a GraphQL request.
+fn validate_request(payload: &mut Payload) -> Result<(), PushRejection> {
+    let not_json = |error: hermod_sdk::PayloadParseError| {
+        let (line, column) = (error.0.line(), error.0.column());
+        malformed(format!(
+            "body is not valid JSON (line {line}, column {column})"
+        ))
+    };
+    let Some(request) = payload.value().map_err(not_json)?.as_object() else {
+        return Err(malformed("body is not a JSON object"));
+    };
+    match request.get("query") {
+        Some(Value::String(query)) => check_query(query)?,
+        Some(_) => return Err(malformed("`query` is not a string")),
+        None => return Err(malformed("`query` is missing")),
+    }
+    match request.get("variables") {
+        None | Some(Value::Null | Value::Object(_)) => Ok(()),
+        Some(_) => Err(malformed("`variables` is not an object")),
+    }
+}
+
+fn check_query(query: &str) -> Result<(), PushRejection> {
+    if query.trim().is_empty() {
+        return Err(malformed("`query` is empty"));
+    }
+    Ok(())
+}
+
+fn malformed(message: impl Into<String>) -> PushRejection {
+    PushRejection::new(PushRejectionKind::Malformed, message)
+}
+
+impl PushConnector for GraphqlSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
+        kind: "graphql",
+        title: "GraphQL",
+        summary: "Receives each GraphQL POST request as one message, and responds once it is safely accepted.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
+        rereadable: false,
+        partial: false,
+    };
+    const PROTOCOL: PushProtocol = PushProtocol::Graphql;
+    type Config = GraphqlConfig;
+
+    fn open(config: Self::Config) -> Result<Self, ConnectorError> {
+        let path = config.clean_path();
+        let key = config.api_key.as_ref();
+        let api_key = key.map(|key| ApiKey::open(key, path)).transpose()?;
+        Ok(Self {
+            table: Text::from(path),
+            config,
+            api_key,
+        })
+    }
+
+    fn warning(config: &Self::Config) -> Option<String> {
+        config.api_key.is_none().then(|| {
+            let path = config.clean_path();
+            format!("graphql `{path}` has no `api_key`: anyone who can reach it can send messages")
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;
