@@ -4,6 +4,11 @@
 //! other. In each, `config` holds the connection settings, `client` the connection, `error` the
 //! error classification, and `preflight` the checks that `source` and `sink` share.
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
 #[cfg(feature = "kafka")]
 pub mod kafka;
 pub mod mqtt;

@@ -9,14 +9,15 @@ mod client;
 mod config;
 mod error;
 mod headers;
+mod position;
 mod preflight;
 mod sink;
 mod source;
 mod subject;
 
 pub use config::NatsConnectionConfig;
+pub use position::NatsStreamPosition;
 pub use sink::core_nats::{NatsCoreOptions, NatsCoreSink};
 pub use sink::{NatsJetStreamSink, NatsOptions};
 pub use source::core_nats::{NatsCoreConfig, NatsCoreSequence, NatsCoreSource};
-pub use source::position::NatsStreamPosition;
 pub use source::{NatsConfig, NatsJetStreamSource, NatsLossPolicy, NatsStart};

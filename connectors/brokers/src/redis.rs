@@ -8,7 +8,7 @@ mod preflight;
 mod protocol;
 mod sink;
 mod source;
-pub(crate) mod stream_info;
+mod stream_info;
 
 pub use config::RedisServer;
 pub use sink::{RedisFields, RedisSinkConfig, RedisStreamSink};

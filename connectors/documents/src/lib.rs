@@ -2,6 +2,11 @@
 //!
 //! This crate is internal; programs use `hermod-connectors`.
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
 pub mod elasticsearch;
 #[cfg(feature = "mongodb")]
 pub mod mongodb;

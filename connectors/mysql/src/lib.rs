@@ -5,6 +5,11 @@
 //! - [`source`]: the `mysql_cdc` source; [`reader`]: rows for the `sql_query` source; [`sink`]: the
 //!   `mysql` sink.
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
 mod client;
 mod config;
 mod error;

@@ -8,6 +8,11 @@
 //! - [`source`]: the `postgres_cdc` source; [`sink`]: the `postgres` and `yugabyte` sinks;
 //!   [`reader`]: rows for the `sql_query` source.
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
 mod client;
 mod config;
 mod error;

@@ -91,6 +91,7 @@ fn query_error(error: Error) -> ConnectorError {
 }
 
 impl PostgresReader {
+    /// Connects to the server with a read-only session.
     pub async fn connect(config: &SqlReaderConfig) -> Result<Self, ConnectorError> {
         let address = with_connection_fields(config, PgConnectSettings::resolve)?;
         let (client, connection) = connect_read_only(&address, config.timeout_ms).await?;

@@ -10,7 +10,7 @@
 //! and updated in the same transaction, so a repeated batch has no effect and a fenced owner is
 //! rejected (I5).
 //!
-//! Errors are classified by SQLSTATE in `postgres/error.rs`, and in `sql/fault.rs` if the SQLSTATE
+//! Errors are classified by SQLSTATE in `error.rs`, and by the shared SQL sink if the SQLSTATE
 //! does not show whether a row or the table is at fault. A bad row rejects only its own message,
 //! and nothing after it is written until that message is dead-lettered. A bad table pauses the sink
 //! until a user intervenes. If the response to a commit is lost, the committed offset reveals the

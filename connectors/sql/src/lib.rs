@@ -7,6 +7,11 @@
 //! - [`sqlite`]: their implementation for SQLite.
 //! - [`name`]: table names; [`tls_mode`]: libpq's TLS modes; [`hex`]: hex decoding.
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
 mod hex;
 pub mod name;
 pub mod query;

@@ -3,18 +3,19 @@
 //! Each batch is written in one transaction, together with its committed offset. The modules follow
 //! a message through that process:
 //!
-//! - [`name`](crate::name), [`catalog`], [`create`], [`mapping`]: choose the target table, look it up or create
+//! - [`config`]: settings shared by the SQL sinks.
+//! - [`catalog`], [`create`], [`table`], [`mapping`]: choose the target table, look it up or create
 //!   it, and map fields to columns.
 //! - [`change`], [`coalesce`], [`key_normalization`]: turn messages into row changes and coalesce
 //!   them into one row per key and table.
 //! - [`history`]: tables that keep row versions.
 //! - [`value`], [`epoch`], [`timestamp`]: convert fields to SQL values.
-//! - [`origins`]: track which source tables feed each target table.
+//! - [`offset_table`], [`origins`]: store committed offsets, and track which source tables feed
+//!   each target table.
 //! - [`table_sink`], [`store`]: the sink itself, generic over a small database-specific interface.
-//! - [`transaction`], [`bisect`], [`deferred`], [`fault`], [`outcome`](hermod_connectors_kit::outcome), [`fast_path`],
-//!   [`batch_limit`]: handle rejected rows and slow databases.
 //! - [`read_back`]: read stored documents back, to replay dead letters.
-//! - [`finding`](hermod_connectors_kit::finding): convert errors into configuration findings.
+//! - [`transaction`], [`bisect`], [`deferred`], [`error`], [`fault`], [`fast_path`],
+//!   [`batch_limit`]: handle rejected rows and slow databases.
 //!
 //! The `postgres` sink has its own write path for a single table with a fixed column list, and
 //! shares the last group of modules.

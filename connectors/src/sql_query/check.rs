@@ -78,7 +78,7 @@ pub(super) async fn discover(config: &SqlQueryConfig) -> Result<Vec<Dataset>, Co
     for dataset in &mut datasets {
         match reader.describe(&origin(dataset)).await {
             Ok(description) => {
-                dataset.shape = Some(RowSchema::new(with_key_flags(description).columns))
+                dataset.shape = Some(RowSchema::new(with_key_flags(description).columns));
             }
             // For example, a view whose table has been dropped.
             Err(error) => dataset

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use hermod_connectors_kit::connection::{access::TlsSettings, proxy::ProxySettings};
-use hermod_connectors_mysql::reader::MysqlReader;
-use hermod_connectors_postgres::reader::PostgresReader;
+use hermod_connectors_mysql::reader::{self as mysql_reader, MysqlReader};
+use hermod_connectors_postgres::reader::{self as postgres_reader, PostgresReader};
 use hermod_connectors_sql::{
     name::{SqlTableName, TableNameTemplate},
     query::{
@@ -250,10 +250,10 @@ impl ConnectorConfig for SqlQueryConfig {
         }
         match driver {
             Some(SqlDriver::Postgres) => {
-                hermod_connectors_postgres::reader::check(&self.reader_config(), problems)
+                postgres_reader::check(&self.reader_config(), problems);
             }
             Some(SqlDriver::Mysql) => {
-                hermod_connectors_mysql::reader::check(&self.reader_config(), problems)
+                mysql_reader::check(&self.reader_config(), problems);
             }
             _ => {}
         }

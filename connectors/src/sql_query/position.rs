@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 
 use hermod_connectors_sql::query::cursor::SqlCursorValue;
-use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind, TypedPosition};
+use hermod_sdk::{ConnectorError, ErrorKind, TypedPosition};
 use serde::{Deserialize, Serialize};
 
 /// The position of a `sql_query` source: the sort column values of the last row read.
@@ -83,6 +83,8 @@ impl TypedPosition for SqlQueryPosition {
 
 #[cfg(test)]
 mod tests {
+    use hermod_sdk::ColumnKind;
+
     use super::*;
 
     fn at(after: &[SqlCursorValue]) -> SqlQueryPosition {

@@ -6,6 +6,11 @@
 //! - [`push`]: the webhook, gRPC and GraphQL sources, which receive requests.
 //! - [`sse`] and [`websocket`]: streaming sources and sinks.
 
+#![allow(
+    rustdoc::private_intra_doc_links,
+    reason = "the docs of this internal crate are read with its source"
+)]
+
 pub mod http;
 pub mod push;
 pub mod sse;

@@ -1,6 +1,6 @@
 //! The `kafka` sink.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod offset_store;
 mod remote_buffer;

@@ -5,7 +5,7 @@
 //! rebalances, [`start`] chooses the offset at which a partition starts, and [`range`] checks that
 //! the offset still exists.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod group;
 mod partitions;

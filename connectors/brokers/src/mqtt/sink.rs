@@ -1,6 +1,6 @@
 //! The `mqtt` sink, which publishes messages and waits for their acknowledgments.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod delivery;
 mod in_flight;

@@ -1,6 +1,6 @@
 //! The `mqtt` source, which acknowledges each message once it is stored.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod position;
 mod reader;

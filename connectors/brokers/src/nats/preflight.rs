@@ -4,7 +4,7 @@ use async_nats::jetstream::stream::{DiscardPolicy, Info, PersistenceMode, Storag
 use futures_util::StreamExt as _;
 use hermod_sdk::{ConnectorError, Dataset, FindingSeverity, PreflightFinding};
 
-use super::{client::NatsConnection, config::NatsConnectionConfig, error, source::position};
+use super::{client::NatsConnection, config::NatsConnectionConfig, error, position};
 
 /// Maximum number of streams listed (I9).
 const MAX_STREAMS: usize = 10_000;

@@ -1,6 +1,6 @@
 //! The `nats` sink, which publishes to JetStream and waits for acknowledgments.
 
-pub(crate) mod check;
+mod check;
 mod config;
 pub(crate) mod core_nats;
 mod duplicate;

@@ -1,11 +1,10 @@
 //! The `nats` source, which reads a stream from Hermod's stored position.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod consumer;
 pub(crate) mod core_nats;
 mod message;
-pub(crate) mod position;
 mod reader;
 mod recovery;
 
@@ -20,8 +19,7 @@ use hermod_sdk::{
     Source, SourceConnector, SourceContext, SourceReport, Text,
 };
 
-use super::{client::NatsConnection, error, preflight};
-use position::NatsStreamPosition;
+use super::{client::NatsConnection, error, position::NatsStreamPosition, preflight};
 use reader::JetStreamReader;
 
 pub use config::{NatsConfig, NatsLossPolicy, NatsStart};

@@ -220,8 +220,8 @@ impl RespSession {
         };
         // Read while writing: the server may send an error and close the connection before it has
         // read the whole request.
-        let (sent, received) = tokio::join!(send, receive);
-        (replies, sent.and(received))
+        let (written, received) = tokio::join!(send, receive);
+        (replies, written.and(received))
     }
 }
 

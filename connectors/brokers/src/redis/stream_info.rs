@@ -34,7 +34,7 @@ impl RedisStreamInfo {
                 Some("entries-added") => info.added = number,
                 Some("last-generated-id") => info.newest = RedisEntryId::from_reply(&value)?,
                 Some("max-deleted-entry-id") => {
-                    info.max_deleted = RedisEntryId::from_reply(&value)?
+                    info.max_deleted = RedisEntryId::from_reply(&value)?;
                 }
                 _ => {}
             }

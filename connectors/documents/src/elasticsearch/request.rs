@@ -91,7 +91,7 @@ impl BulkSender {
             let length = body.len();
             match self.send_request(client, body, count).await {
                 Ok(BulkRequestOutcome::Completed(bulk_response)) => {
-                    outcomes.extend(bulk_response.outcomes(target, &rest[..count]))
+                    outcomes.extend(bulk_response.outcomes(target, &rest[..count]));
                 }
                 Ok(BulkRequestOutcome::TooLarge) if count > 1 => {
                     self.bytes_max = length / 2;

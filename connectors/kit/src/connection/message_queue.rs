@@ -71,6 +71,7 @@ impl<P> PositionedMessages<P> {
     }
 
     /// Splits off the last message.
+    #[must_use]
     pub fn split_last(&mut self) -> Self {
         let mut last = Self::default();
         if let Some((message, position)) = self.messages.pop_back().zip(self.positions.pop_back()) {

@@ -34,17 +34,7 @@ pub(crate) async fn connect(
         .parse(())
         .map_err(|_| packets.protocol_error("an invalid MySQL handshake"))?;
     let server_flags = handshake.capabilities();
-    let mut client_flags = Can::CLIENT_LONG_PASSWORD
-        | Can::CLIENT_LONG_FLAG
-        | Can::CLIENT_PROTOCOL_41
-        | Can::CLIENT_TRANSACTIONS
-        | Can::CLIENT_SECURE_CONNECTION
-        | Can::CLIENT_PLUGIN_AUTH
-        | Can::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
-        | Can::CLIENT_CONNECT_ATTRS;
-    // The flag must be set in both the TLS request and the handshake response.
-    client_flags.set(Can::CLIENT_CONNECT_WITH_DB, address.database.is_some());
-    client_flags &= server_flags;
+    let mut client_flags = requested_flags(address) & server_flags;
     let mut is_secure = address.is_local();
     if let Some(tls) = address.tls.clone().filter(|_| !address.is_local()) {
         if server_flags.contains(Can::CLIENT_SSL) {
@@ -100,6 +90,21 @@ pub(crate) async fn connect(
     packets.send(&serialize_packet(&response)).await?;
     login.finish(&mut packets).await?;
     Ok((packets, handshake.server_version_str().into_owned()))
+}
+
+/// Returns the capabilities that the client uses if the server has them.
+fn requested_flags(address: &MysqlConnectOptions) -> Can {
+    let mut flags = Can::CLIENT_LONG_PASSWORD
+        | Can::CLIENT_LONG_FLAG
+        | Can::CLIENT_PROTOCOL_41
+        | Can::CLIENT_TRANSACTIONS
+        | Can::CLIENT_SECURE_CONNECTION
+        | Can::CLIENT_PLUGIN_AUTH
+        | Can::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA
+        | Can::CLIENT_CONNECT_ATTRS;
+    // The flag must be set in both the TLS request and the handshake response.
+    flags.set(Can::CLIENT_CONNECT_WITH_DB, address.database.is_some());
+    flags
 }
 
 async fn open(address: &MysqlConnectOptions) -> Result<Box<dyn MysqlTransport>, MysqlSessionError> {

@@ -102,7 +102,8 @@ async fn inspect(
                 }
             }
             Ok(None) => {
-                findings.extend(check_missing_table(&client, &name, &schema, &user, options).await?)
+                findings
+                    .extend(check_missing_table(&client, &name, &schema, &user, options).await?);
             }
             Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
         }

@@ -20,7 +20,7 @@ const LOOK_AHEAD: usize = 8;
 #[async_trait]
 pub trait BisectTransaction: Send {
     /// Returns the number of rows.
-    fn len(&self) -> usize;
+    fn row_count(&self) -> usize;
 
     /// Runs a statement without parameters.
     async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
@@ -70,10 +70,10 @@ pub async fn bisect(
     records: &[&SinkRecord],
     attribution: &mut FaultAttribution,
 ) -> Result<Option<TransactionProgress>, SqlTransactionError> {
-    let (mut done, mut suspected) = (0, transaction.len());
-    while done < transaction.len() {
+    let (mut done, mut suspected) = (0, transaction.row_count());
+    while done < transaction.row_count() {
         if done == suspected {
-            suspected = transaction.len();
+            suspected = transaction.row_count();
         }
         let first = seq_group_end(records, done);
         let middle = seq_group_end(records, done + (suspected - done - 1) / 2);
@@ -183,7 +183,7 @@ async fn similar_row_succeeds(
     if (0..seq_group_start(records, index)).any(|at| transaction.is_same_operation(at, index)) {
         return Ok(true);
     }
-    let later = seq_group_end(records, index)..transaction.len();
+    let later = seq_group_end(records, index)..transaction.row_count();
     let similar: Vec<_> = later
         .filter(|at| transaction.is_same_operation(*at, index))
         .collect();

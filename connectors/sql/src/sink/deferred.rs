@@ -85,7 +85,7 @@ async fn find_violating_record<S: SqlSinkConnection>(
     violation: &String,
 ) -> Result<usize, SqlTransactionError> {
     // Invariant: the rows before `done` do not produce the violation, and the rows before `end` do.
-    let (mut done, mut end) = (0, transaction.len());
+    let (mut done, mut end) = (0, transaction.row_count());
     while seq_group_end(records, done) < end {
         let middle = seq_group_end(records, done + (end - done - 1) / 2);
         let middle = if middle < end {

@@ -119,19 +119,7 @@ pub async fn acquire<C: SqlTextClient>(
         let Some(last) = integer(&row, 2)? else {
             continue;
         };
-        let position = row
-            .get(3)
-            .cloned()
-            .flatten()
-            .filter(|text| !text.is_empty());
-        // An unreadable position is `Corrupt`; it must never be treated as absent.
-        let position = match position {
-            Some(text) => {
-                let bytes = decode_hex(&text).ok_or_else(corrupt_position)?;
-                Some(Position::from_bytes(&Bytes::from(bytes))?)
-            }
-            None => None,
-        };
+        let position = stored_position(row.get(3).and_then(Option::as_deref))?;
         committed.push(CommittedOffset {
             stream: Text::from(name),
             epoch: stream_epoch,
@@ -141,6 +129,16 @@ pub async fn acquire<C: SqlTextClient>(
     }
     client.query_as_text("COMMIT").await?;
     Ok(committed)
+}
+
+/// Decodes the hex-encoded position of an offset row.
+fn stored_position(hex: Option<&str>) -> Result<Option<Position>, ConnectorError> {
+    let Some(hex) = hex.filter(|hex| !hex.is_empty()) else {
+        return Ok(None);
+    };
+    // An unreadable position is `Corrupt`; it must never be treated as absent.
+    let bytes = decode_hex(hex).ok_or_else(corrupt_position)?;
+    Ok(Some(Position::from_bytes(&Bytes::from(bytes))?))
 }
 
 fn corrupt_position() -> ConnectorError {

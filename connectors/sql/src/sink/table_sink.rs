@@ -192,6 +192,15 @@ fn timed_out(operation: &str, limit: Duration) -> ConnectorError {
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
+/// Rolls back the open transaction.
+async fn roll_back<S: SqlSinkConnection>(store: &mut S) -> Result<(), ConnectorError> {
+    match store.execute("ROLLBACK").await {
+        Ok(()) => Ok(()),
+        Err(SqlTransactionError::Other(error)) => Err(error),
+        Err(_) => Err(unavailable("cannot roll back the transaction")),
+    }
+}
+
 /// The state of writing one batch.
 struct SqlBatchWrite<'a> {
     settings: &'a SqlWriteSettings,
@@ -254,11 +263,7 @@ impl SqlBatchWrite<'_> {
                 Err(SqlTransactionError::NeedsFallback) => None,
                 Err(SqlTransactionError::Rejected(rejection)) => Some(rejection),
             };
-            match store.execute("ROLLBACK").await {
-                Ok(()) => {}
-                Err(SqlTransactionError::Other(error)) => return Err(error),
-                Err(_) => return Err(unavailable("cannot roll back the transaction")),
-            }
+            roll_back(store).await?;
             if !self.missing_columns.is_empty() {
                 for (table, columns) in self.missing_columns.drain(..) {
                     let (catalog, name) = (&mut session.catalog, table.name.clone());

@@ -44,7 +44,7 @@ impl<S: SqlSinkConnection> OpenBatchTransaction<'_, S> {
         for done in self.performed.clone() {
             match done {
                 TransactionOperation::Savepoint(name) => {
-                    self.store.execute(&format!("SAVEPOINT {name}")).await?
+                    self.store.execute(&format!("SAVEPOINT {name}")).await?;
                 }
                 TransactionOperation::Write(range) => {
                     let steps = coalesce(&self.changes[range], false);
@@ -66,7 +66,7 @@ impl<S: SqlSinkConnection> OpenBatchTransaction<'_, S> {
 
 #[async_trait]
 impl<S: SqlSinkConnection> BisectTransaction for OpenBatchTransaction<'_, S> {
-    fn len(&self) -> usize {
+    fn row_count(&self) -> usize {
         self.changes.len()
     }
 

@@ -6,7 +6,8 @@
 //! and headers are the same for all messages) pause the sink until an operator intervenes (`Auth`).
 //! 409 is retried while a request with the same key is in flight. Any other 4xx rejects the
 //! request; the engine bisects a rejected batch to isolate the offending message. The body of a
-//! successful response is inspected too, because individual messages may have failed ([`result`](super::response::result)).
+//! successful response is inspected too, because individual messages may have failed
+//! ([`result`](super::response::result)).
 //!
 //! Every request carries an `Idempotency-Key`, which is the message ID or, for a batch, a hash of
 //! all its IDs. A service that supports these keys processes a retried request only once.

@@ -34,7 +34,7 @@ pub(crate) async fn find_gaps(
         list(OffsetSpec::Earliest).await?,
         list(OffsetSpec::Latest).await?,
     );
-    let mut lost = Vec::new();
+    let mut gaps = Vec::new();
     for (key, next) in partitions {
         let (Some(oldest), Some(end)) = (oldest.remove(&name(key)), ends.remove(&name(key))) else {
             continue;
@@ -55,11 +55,11 @@ pub(crate) async fn find_gaps(
         } else {
             continue;
         };
-        lost.push(PartitionGap {
+        gaps.push(PartitionGap {
             partition: key.clone(),
             oldest,
             description: text,
         });
     }
-    Ok(lost)
+    Ok(gaps)
 }

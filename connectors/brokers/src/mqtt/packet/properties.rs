@@ -118,22 +118,22 @@ impl MqttProperties {
             block.put_u8(*id);
             match (encoding_of(*id)?, value) {
                 (PropertyEncoding::Byte, MqttPropertyValue::Number(number)) => {
-                    block.put_u8(*number as u8)
+                    block.put_u8(*number as u8);
                 }
                 (PropertyEncoding::TwoByteInteger, MqttPropertyValue::Number(number)) => {
-                    block.put_u16(*number as u16)
+                    block.put_u16(*number as u16);
                 }
                 (PropertyEncoding::FourByteInteger, MqttPropertyValue::Number(number)) => {
-                    block.put_u32(*number)
+                    block.put_u32(*number);
                 }
                 (PropertyEncoding::VariableInteger, MqttPropertyValue::Number(number)) => {
                     write_remaining_length(&mut block, *number as usize)?;
                 }
                 (PropertyEncoding::Text, MqttPropertyValue::Text(text)) => {
-                    write_text(&mut block, text)?
+                    write_text(&mut block, text)?;
                 }
                 (PropertyEncoding::Bytes, MqttPropertyValue::Bytes(bytes)) => {
-                    write_mqtt_bytes(&mut block, bytes)?
+                    write_mqtt_bytes(&mut block, bytes)?;
                 }
                 (PropertyEncoding::Pair, MqttPropertyValue::Pair(name, text)) => {
                     write_text(&mut block, name)?;

@@ -7,8 +7,7 @@ use async_nats::{
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, Message, Text};
 
-use super::position::NatsStreamPosition;
-use crate::nats::headers;
+use crate::nats::{headers, position::NatsStreamPosition};
 
 /// Builds a message with the subject as its table and key, because NATS orders messages by subject
 /// and users expect that order.

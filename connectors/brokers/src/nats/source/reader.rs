@@ -18,11 +18,12 @@ use hermod_sdk::{
 
 use super::{
     config::{NatsConfig, NatsLossPolicy, NatsStart},
-    consumer, message,
-    position::{self, NatsStreamPosition},
-    recovery,
+    consumer, message, recovery,
 };
-use crate::nats::client::NatsConnection;
+use crate::nats::{
+    client::NatsConnection,
+    position::{self, NatsStreamPosition},
+};
 
 /// Maximum number of messages prefetched.
 const PREFETCH_MESSAGES: usize = 4096;

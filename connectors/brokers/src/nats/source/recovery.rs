@@ -21,8 +21,8 @@ use hermod_sdk::{ConnectorError, Message};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{config::NatsConfig, consumer, message, position::NatsStreamPosition};
-use crate::nats::{client::NatsConnection, error};
+use super::{config::NatsConfig, consumer, message};
+use crate::nats::{client::NatsConnection, error, position::NatsStreamPosition};
 
 /// Maximum total size of the consecutive unreadable messages collected per open (I9).
 const MAX_RECOVERED_BYTES: usize = 1 << 20;

@@ -1,6 +1,6 @@
 //! The `rabbitmq_queue` sink, which publishes to queues with publisher confirms.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod read_back;
 

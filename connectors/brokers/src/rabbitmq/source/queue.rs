@@ -1,7 +1,7 @@
 //! The `rabbitmq_queue` source, which consumes a queue and relies on redelivery of unacknowledged
 //! messages.
 
-pub(crate) mod check;
+mod check;
 mod config;
 mod position;
 mod reader;

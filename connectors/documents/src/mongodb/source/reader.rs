@@ -316,7 +316,7 @@ impl MongodbCollectionReader {
                 .convert_event(&self.config.collection, &event)
             {
                 MongodbChangeEvent::Message(message) => {
-                    fetched.steps.push(*message, self.position.clone())
+                    fetched.steps.push(*message, self.position.clone());
                 }
                 MongodbChangeEvent::CollectionGone(event_type) => {
                     let collection = &self.config.collection;

@@ -83,7 +83,7 @@ pub(super) fn repair(
             return Ok(());
         }
         LastRowState::Complete => {
-            tracing::info!(file = %display_path, offset = from, "adding the missing line terminator to the last row")
+            tracing::info!(file = %display_path, offset = from, "adding the missing line terminator to the last row");
         }
         LastRowState::Ambiguous => tracing::warn!(
             file = %display_path, offset = from, bytes = length - from,

@@ -44,7 +44,7 @@ impl FileWatermarks {
         for watermark in stored {
             match watermark.name {
                 None => {
-                    watermarks.settled_ns = watermarks.settled_ns.max(Some(watermark.changed_ns))
+                    watermarks.settled_ns = watermarks.settled_ns.max(Some(watermark.changed_ns));
                 }
                 Some(_) => watermarks.round = Some(watermark),
             }

@@ -201,7 +201,7 @@ impl OptionalMetadata {
                     extra.key = read_packed_integers(value)?
                         .iter()
                         .map(|at| *at as usize)
-                        .collect()
+                        .collect();
                 }
                 // Pairs of key column index and prefix length.
                 9 => {

@@ -96,10 +96,10 @@ impl BinlogValueEncoding {
             Self::Date => MysqlDateTime::from_date(reader.uint_le(3)?).write_date(out),
             Self::Time(digits) => temporal::write_time(out, reader, *digits)?,
             Self::DateTime(digits) => {
-                MysqlDateTime::read_datetime(reader, *digits)?.write(out, false)
+                MysqlDateTime::read_datetime(reader, *digits)?.write(out, false);
             }
             Self::Timestamp(digits) => {
-                MysqlDateTime::read_timestamp(reader, *digits)?.write(out, true)
+                MysqlDateTime::read_timestamp(reader, *digits)?.write(out, true);
             }
             Self::OldTime => temporal::write_old_time(out, reader)?,
             Self::OldDateTime => MysqlDateTime::from_old_datetime(reader.u64()?).write(out, false),
@@ -134,7 +134,7 @@ impl BinlogValueEncoding {
                 }
             }
             Self::Bytes(prefix, whole) => {
-                write_bytes(out, read_length_prefixed(reader, *prefix)?, *whole)
+                write_bytes(out, read_length_prefixed(reader, *prefix)?, *whole);
             }
             Self::CompressedBytes(prefix) => {
                 let compressed = read_length_prefixed(reader, *prefix)?;

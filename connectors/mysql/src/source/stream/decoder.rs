@@ -302,7 +302,7 @@ impl BinlogDecoder {
                 self.transaction = Some(BinlogTransaction::read(event, name)?);
             }
             kind::TRANSACTION_PAYLOAD => {
-                self.compressed = Some(decompress::CompressedTransaction::read(&event.body)?)
+                self.compressed = Some(decompress::CompressedTransaction::read(&event.body)?);
             }
             kind::ROTATE => {
                 let rotate = RotateEvent::parse(&event.body)?;

@@ -21,7 +21,7 @@ pub(crate) struct PgBatchParts<'a> {
 
 #[async_trait]
 impl BisectTransaction for PgBatchParts<'_> {
-    fn len(&self) -> usize {
+    fn row_count(&self) -> usize {
         self.rows.len()
     }
 

@@ -49,7 +49,7 @@ pub(crate) fn write(out: &mut BytesMut, value_format: PgValueFormat, text: &[u8]
 fn write_scalar(out: &mut BytesMut, encoding: PgJsonEncoding, text: &[u8]) -> bool {
     match encoding {
         PgJsonEncoding::Number if text.last().is_some_and(u8::is_ascii_digit) => {
-            out.put_slice(text)
+            out.put_slice(text);
         }
         PgJsonEncoding::Text => write_text(out, text),
         PgJsonEncoding::Boolean => out.put_slice(if text == b"t" { b"true" } else { b"false" }),

@@ -51,11 +51,11 @@ impl PublicationMetadata {
             match label {
                 SLOTS_LABEL => metadata.slots = words.map(str::to_owned).collect(),
                 BACKFILL_LABEL => {
-                    metadata.backfills = words.filter_map(parse_added_table).collect()
+                    metadata.backfills = words.filter_map(parse_added_table).collect();
                 }
                 BACKFILLED_BY_LABEL => metadata.confirmed_by = words.map(str::to_owned).collect(),
                 EXCLUDED_LABEL => {
-                    metadata.excluded = words.filter_map(|word| word.parse().ok()).collect()
+                    metadata.excluded = words.filter_map(|word| word.parse().ok()).collect();
                 }
                 NAMES_LABEL => metadata.names = words.filter_map(parse_name_entry).collect(),
                 _ => {}

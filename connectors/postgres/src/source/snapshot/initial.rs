@@ -107,11 +107,7 @@ pub(crate) async fn run(
         return Ok(());
     };
     let leaves = snapshot_units(catalog, plan.publication).await?;
-    let has_moved = |unit: &PgSnapshotUnit| unit.leaf == state.table && unit.filenode != state.file;
-    if leaves.iter().any(has_moved) {
-        // The table was rewritten and its rows have moved, so restart it.
-        (state.page, state.row) = (0, 0);
-    }
+    restart_if_rewritten(&mut state, &leaves);
     let (ranges, work) = channel(1);
     // The sessions are aborted when this function returns.
     let _sessions = open_sessions(plan, catalog, work).await?;
@@ -179,6 +175,14 @@ pub(crate) async fn run(
         drain(&mut pending, &mut held_back, (output, &mut tracker)).await?;
     }
     finish(plan.since, held_back, output).await
+}
+
+/// Restarts the table being copied if it was rewritten, because its rows have moved.
+fn restart_if_rewritten(state: &mut PostgresSnapshotState, leaves: &[PgSnapshotUnit]) {
+    let has_moved = |unit: &PgSnapshotUnit| unit.leaf == state.table && unit.filenode != state.file;
+    if leaves.iter().any(has_moved) {
+        (state.page, state.row) = (0, 0);
+    }
 }
 
 async fn open_sessions(

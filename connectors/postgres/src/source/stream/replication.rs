@@ -175,7 +175,7 @@ impl PgReplicationTask {
                 receiver_task.join_next().await;
             }
             Err(CdcStopReason::Error(error)) => {
-                output.fail(with_drop_slot_hint(error, &self.slot)).await
+                output.fail(with_drop_slot_hint(error, &self.slot)).await;
             }
             Err(CdcStopReason::OutputClosed) => {}
         }

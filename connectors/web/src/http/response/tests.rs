@@ -1,5 +1,3 @@
-use std::time::SystemTime;
-
 use hermod_connectors_kit::http_status::retry_after;
 use hermod_sdk::ErrorKind;
 use reqwest::header::HeaderMap;

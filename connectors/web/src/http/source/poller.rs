@@ -237,8 +237,8 @@ impl HttpPoller {
     ) -> Result<HttpPollEnd, ConnectorError> {
         let started = Instant::now();
         let settings = self.config.pages.clone();
-        let mut pager = HttpPaginator::new(settings.as_ref(), self.first_request()?);
-        let mut request = pager.first();
+        let mut paginator = HttpPaginator::new(settings.as_ref(), self.first_request()?);
+        let mut request = paginator.first();
         let mut pages = 0;
         loop {
             pages += 1;
@@ -258,7 +258,7 @@ impl HttpPoller {
                 };
                 response
             };
-            let next = pager.next_request(&request, &response.headers, &mut page)?;
+            let next = paginator.next_request(&request, &response.headers, &mut page)?;
             let service_time = Timestamp::try_from(response.time()).unwrap_or(Timestamp::MAX);
             for record in page.records {
                 if !poll.push_record(record, &response.headers)? {
@@ -315,7 +315,7 @@ impl HttpPoller {
                 // The service specified the delay, so this does not count as an attempt.
                 ErrorKind::Throttled if retry_after.is_some() => {}
                 ErrorKind::Throttled | ErrorKind::Unavailable if attempts < PAGE_ATTEMPTS_MAX => {
-                    attempts += 1
+                    attempts += 1;
                 }
                 _ => return Err(error),
             }

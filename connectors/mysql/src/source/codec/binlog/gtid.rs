@@ -162,7 +162,7 @@ fn merge_ranges(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
     for (first, last) in ranges {
         match sets.last_mut() {
             Some(previous) if first <= previous.1.saturating_add(1) => {
-                previous.1 = previous.1.max(last)
+                previous.1 = previous.1.max(last);
             }
             _ => sets.push((first, last)),
         }

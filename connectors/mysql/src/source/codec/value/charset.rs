@@ -33,7 +33,7 @@ impl MysqlCharset {
         match self {
             Self::Utf8 | Self::Binary => write_json_string(out, text),
             Self::SingleByte(chars) if chars.is_ascii_compatible && text.is_ascii() => {
-                write_json_string(out, text)
+                write_json_string(out, text);
             }
             Self::SingleByte(chars) => chars.write(out, text),
             Self::Other(encoding) => {
