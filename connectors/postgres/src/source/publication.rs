@@ -57,7 +57,7 @@ pub(crate) struct PublicationState {
     /// Whether Hermod created it.
     pub(crate) is_managed: bool,
     /// Tables that were added later and still need a backfill. They stay in the comment until
-    /// [`settle`].
+    /// [`confirm_backfills`].
     pub(crate) backfills: Vec<AddedTable>,
     /// Configured tables that are excluded because of their replica identity.
     pub(crate) excluded: Vec<u32>,

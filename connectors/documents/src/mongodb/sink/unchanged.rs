@@ -47,7 +47,7 @@ pub(crate) async fn fill_unchanged(
     Ok(())
 }
 
-/// Returns the documents with the given IDs, keyed by [canonical ID](sameness).
+/// Returns the documents with the given IDs, keyed by [canonical ID](canonical_id).
 pub(crate) async fn find_by_ids(
     connection: &mut MongodbConnection,
     collection: &str,
