@@ -78,7 +78,7 @@ sweep-%: ## Fault-injection sweep for kafka, nats, redis, rabbitmq, mqtt, elasti
 
 sweep-mysql: ## Fault-injection sweep for MySQL CDC
 	@scripts/servers test
-	$(SWEEP) -p hermod-connectors --all-features --lib -- mysql::capture::tests::kills --nocapture
+	$(SWEEP) -p hermod-connectors-mysql --all-features --lib -- source::tests::kills --nocapture
 
 sweep-disks: ## Kills a workflow's owner and wipes its disk RUNS (100) times, with a NATS and then a Kafka buffer
 	@scripts/servers test

@@ -131,7 +131,75 @@ const PACKAGE_RULES: &[PackageRule] = &[
     PackageRule {
         package: "hermod-connectors",
         directory: "connectors",
-        allowed_dependencies: &["hermod-formats", "hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &[
+            "hermod-connectors-brokers",
+            "hermod-connectors-documents",
+            "hermod-connectors-files",
+            "hermod-connectors-kit",
+            "hermod-connectors-mysql",
+            "hermod-connectors-postgres",
+            "hermod-connectors-sql",
+            "hermod-connectors-web",
+            "hermod-formats",
+            "hermod-sdk",
+            "hermod-testkit",
+        ],
+    },
+    // A family of connectors never uses another one, so changing a connector rebuilds one family.
+    PackageRule {
+        package: "hermod-connectors-documents",
+        directory: "connectors/documents",
+        allowed_dependencies: &["hermod-connectors-kit", "hermod-sdk"],
+    },
+    PackageRule {
+        package: "hermod-connectors-files",
+        directory: "connectors/files",
+        allowed_dependencies: &[
+            "hermod-connectors-kit",
+            "hermod-formats",
+            "hermod-sdk",
+            "hermod-testkit",
+        ],
+    },
+    PackageRule {
+        package: "hermod-connectors-web",
+        directory: "connectors/web",
+        allowed_dependencies: &["hermod-connectors-kit", "hermod-sdk"],
+    },
+    PackageRule {
+        package: "hermod-connectors-brokers",
+        directory: "connectors/brokers",
+        allowed_dependencies: &["hermod-connectors-kit", "hermod-sdk"],
+    },
+    PackageRule {
+        package: "hermod-connectors-mysql",
+        directory: "connectors/mysql",
+        allowed_dependencies: &[
+            "hermod-connectors-kit",
+            "hermod-connectors-sql",
+            "hermod-sdk",
+            "hermod-testkit",
+        ],
+    },
+    PackageRule {
+        package: "hermod-connectors-postgres",
+        directory: "connectors/postgres",
+        allowed_dependencies: &[
+            "hermod-connectors-kit",
+            "hermod-connectors-sql",
+            "hermod-sdk",
+            "hermod-testkit",
+        ],
+    },
+    PackageRule {
+        package: "hermod-connectors-sql",
+        directory: "connectors/sql",
+        allowed_dependencies: &["hermod-connectors-kit", "hermod-sdk"],
+    },
+    PackageRule {
+        package: "hermod-connectors-kit",
+        directory: "connectors/kit",
+        allowed_dependencies: &["hermod-formats", "hermod-sdk"],
     },
     PackageRule {
         package: "hermod-formats",

@@ -112,7 +112,9 @@ fn reexports(directory: &Path, entries: &BTreeSet<String>) -> BTreeMap<String, S
 
 /// Returns every path in `code` that starts with `crate::` or `super::`, from the crate's root.
 fn absolute_paths(code: &str, module: &[String]) -> Vec<Vec<String>> {
-    let starts = code.match_indices("crate::").chain(code.match_indices("super::"));
+    let starts = code
+        .match_indices("crate::")
+        .chain(code.match_indices("super::"));
     let is_inside_path = |c: char| c == ':' || c == '_' || c.is_alphanumeric();
     let relative = starts
         .filter(|(at, _)| !code[..*at].ends_with(is_inside_path))

@@ -8,9 +8,18 @@ fn assert_layered(directory: &str, layers: &str) {
     let level = |entry: &str| layers.split_whitespace().position(|layer| layer == entry);
     let unlisted = graph.entries.iter().filter(|entry| level(entry).is_none());
     let unlisted: Vec<_> = unlisted.cloned().collect();
-    assert_no_findings(&format!("modules of {directory} without a layer"), &unlisted);
-    assert!(graph.imports.len() >= graph.entries.len(), "too few imports found");
-    let upward = graph.imports.iter().filter(|import| level(&import.to) > level(&import.from));
+    assert_no_findings(
+        &format!("modules of {directory} without a layer"),
+        &unlisted,
+    );
+    assert!(
+        graph.imports.len() >= graph.entries.len(),
+        "too few imports found"
+    );
+    let upward = graph
+        .imports
+        .iter()
+        .filter(|import| level(&import.to) > level(&import.from));
     let upward: Vec<_> = upward
         .map(|import| format!("{}: `{}`", import.file, import.to))
         .collect();
@@ -28,18 +37,33 @@ fn wal_modules_depend_one_way() {
 
 #[test]
 fn engine_modules_depend_one_way() {
-    assert_layered("engine/src", "ENGINE");
+    assert_layered(
+        "engine/src",
+        "primitives storage plan graph observe buffer dead_letter ingest delivery state validation \
+ runtime import compat",
+    );
 }
 
 #[test]
 fn api_modules_depend_one_way() {
-    assert_layered("api/src", "API");
+    assert_layered(
+        "api/src",
+        "code clock diagnostic mask log_ring schemas access http node ui ingress platform rest \
+ server compat",
+    );
 }
 
 #[test]
 fn node_modules_depend_one_way() {
-    assert_layered("node/src", "NODE");
-    assert_layered("node/src/platform", "PLATFORM");
+    assert_layered(
+        "node/src",
+        "error bundle data_dir config admin console data_log client node process single_workflow \
+ platform cli",
+    );
+    assert_layered(
+        "node/src/platform",
+        "base metadata documents context cluster scheduler services server startup",
+    );
 }
 
 #[test]

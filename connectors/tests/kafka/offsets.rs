@@ -41,7 +41,13 @@ async fn case_k1_reports_records_lost_to_retention_as_gap_with_count() {
     let mut reader = open(server, "k1", json!({"on_loss": "continue"}), position).await;
     assert_eq!(&*reader.read(1).await[0].id, "k1/0/15");
     reader
-        .wait_for_report(|report| report.warning.as_ref()?.contains("; 5 unread").then_some(()))
+        .wait_for_report(|report| {
+            report
+                .warning
+                .as_ref()?
+                .contains("; 5 unread")
+                .then_some(())
+        })
         .await;
     reader.source.close().await.unwrap();
 }

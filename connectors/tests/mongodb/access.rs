@@ -68,7 +68,10 @@ async fn verifies_certificate_and_reports_tls_mismatch() {
 async fn reports_closed_port_and_non_mongodb_server() {
     let (kind, report) = probe_error(&format!("127.0.0.1:{}", free_port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
-    assert!(report.contains("check that the server is running"), "{report}");
+    assert!(
+        report.contains("check that the server is running"),
+        "{report}"
+    );
     let site = hermod_testkit::MockHttpServer::start();
     let (kind, report) = probe_error(&format!("127.0.0.1:{}", site.port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable, "{report}");

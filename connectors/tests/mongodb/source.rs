@@ -228,7 +228,13 @@ async fn case_resumes_after_dropped_or_renamed_collection_is_recreated() {
     server.emit(doc! {"operationType": "invalidate"});
     server.insert(1);
     let (_, position) = read(&mut *source, 1).await;
-    assert!(source.report().warning.unwrap().contains("no longer exists (drop)"));
+    assert!(
+        source
+            .report()
+            .warning
+            .unwrap()
+            .contains("no longer exists (drop)")
+    );
     // The stream was invalidated and restarted after the invalidate event.
     let streams = server.received("aggregate");
     let last = streams.last().unwrap().get_array("pipeline").unwrap()[0]

@@ -210,9 +210,11 @@ async fn case_m7_rejects_messages_that_broker_would_acknowledge_and_drop() {
     }
     let config = broker_config(&server, &json!({"topic": topic}));
     let findings = sink(&config).check().await.unwrap();
-    let found = findings
-        .iter()
-        .any(|found| found.text.contains("also acknowledges messages that it discards"));
+    let found = findings.iter().any(|found| {
+        found
+            .text
+            .contains("also acknowledges messages that it discards")
+    });
     assert!(found, "{findings:?}");
 }
 

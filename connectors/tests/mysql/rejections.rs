@@ -75,7 +75,9 @@ async fn narrow_column_error_includes_alter_statement() {
     let outcomes = write(&mut sink, &batch(3, [last.clone()])).await;
     let reason = format!("{outcomes:?}");
     assert!(
-        reason.contains("`note` uses utf8mb3, but the value contains a character that requires utf8mb4"),
+        reason.contains(
+            "`note` uses utf8mb3, but the value contains a character that requires utf8mb4"
+        ),
         "{reason}"
     );
     database.sql("ALTER TABLE t MODIFY note varchar(3) CHARACTER SET utf8mb4");

@@ -169,7 +169,8 @@ async fn reports_messages_discarded_before_they_were_read() {
     let error = opened.err().expect("messages are missing");
     assert!(error.is_gap());
     let report = error.report();
-    let expected = format!("of stream `{name}` are no longer available: it retains the last 10 messages");
+    let expected =
+        format!("of stream `{name}` are no longer available: it retains the last 10 messages");
     assert!(report.contains(&expected), "{report}");
     let tolerant = client.source(&name, json!({"on_loss": "continue"}));
     let mut reader = NatsTestReader::open(&*tolerant, reader.position).await;

@@ -52,7 +52,10 @@ async fn reports_missing_virtual_host() {
     assert_eq!(kind, ErrorKind::Auth, "{report}");
     assert!(report.contains("vhost shop not found"), "{report}");
     let (_, report) = probe(free_port(), json!({})).await.unwrap_err();
-    assert!(report.contains("check that the server is running"), "{report}");
+    assert!(
+        report.contains("check that the server is running"),
+        "{report}"
+    );
 }
 
 #[tokio::test]

@@ -68,7 +68,11 @@ async fn newer_messages_do_not_overtake_those_held_by_lost_connection() {
         let error = RabbitmqTestReader::try_open("rabbitmq_queue", &config, None).await;
         let error = error.map(drop).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report());
-        assert!(error.report().contains("still has other consumers"), "{}", error.report());
+        assert!(
+            error.report().contains("still has other consumers"),
+            "{}",
+            error.report()
+        );
         lost.close().await;
         let mut reader = RabbitmqTestReader::open("rabbitmq_queue", &config, None).await;
         assert_eq!(reader.payloads(5).await, numbers(0..5), "{kind}");
@@ -320,7 +324,10 @@ async fn reports_missing_queue_or_wrong_queue_type() {
     let error = sink.write(&text_batch(&["1", "2"])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let report = error.report();
-    assert!(report.contains("queue `missing` does not exist"), "{report}");
+    assert!(
+        report.contains("queue `missing` does not exist"),
+        "{report}"
+    );
     let error = source_factory("rabbitmq_queue", &missing).probe().await;
     assert!(error.unwrap_err().report().contains("`create`"));
 }

@@ -83,7 +83,10 @@ async fn case_q4_counts_and_reports_messages_lost_to_retention() {
         report.contains("were discarded before they were read"),
         "{report}"
     );
-    assert!(report.contains("read is 9, but the stream now starts at"), "{report}");
+    assert!(
+        report.contains("read is 9, but the stream now starts at"),
+        "{report}"
+    );
     let tolerant = json!({"stream_name": stream, "on_loss": "continue"});
     let tolerant = config(server.port(), &tolerant);
     let mut reader = RabbitmqTestReader::open("rabbitmq", &tolerant, position).await;
@@ -106,7 +109,10 @@ async fn detects_recreated_stream_even_if_it_is_longer() {
     let position = reader.close().await;
     client.delete(&stream).await;
     client.declare(&stream, "stream", &[]).await;
-    for (messages, expected) in [(0..2, "ends at offset 1"), (2..9, "differs from the one that was read")] {
+    for (messages, expected) in [
+        (0..2, "ends at offset 1"),
+        (2..9, "differs from the one that was read"),
+    ] {
         client
             .send(&stream, messages.map(|n| format!("new {n}")))
             .await;

@@ -37,7 +37,10 @@ async fn reports_each_misconfiguration_on_every_database() {
             ),
             (
                 json!({"table": "t", "incremental_column": "changed"}),
-                &["column `changed` does not exist", "`id`, `at`, `part`, `ratio`"],
+                &[
+                    "column `changed` does not exist",
+                    "`id`, `at`, `part`, `ratio`",
+                ],
             ),
             (
                 json!({"table": "t", "incremental_column": "at"}),

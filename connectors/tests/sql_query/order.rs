@@ -174,7 +174,10 @@ async fn once_mode_reads_table_once_and_resumes_after_interruption() {
     other["key"] = json!(["a", "b", "c"]);
     let error = try_open(&other, all[0].position.clone()).await.err();
     let report = error.expect("it is refused").report();
-    assert!(report.contains("order changed from `c`, `a`, `b`"), "{report}");
+    assert!(
+        report.contains("order changed from `c`, `a`, `b`"),
+        "{report}"
+    );
     // Once finished, the source stays finished when it is reopened.
     let position = all.last().unwrap().position.clone();
     let mut source = try_open(&config, position).await.unwrap();

@@ -26,7 +26,7 @@ fn workflow_to_file(source: &Value) -> Value {
 }
 
 #[test]
-fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix() {
+fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix_on_postgresql_18() {
     const FIX: &str = r#"ALTER TABLE "public"."tags" REPLICA IDENTITY FULL"#;
     let server = PostgresTestServer::start_version(18, &[("wal_level", "logical")]);
     server.psql(
@@ -75,7 +75,7 @@ fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix() {
 }
 
 #[test]
-fn i11_mysql_cdc_works_with_documented_privileges() {
+fn i11_mysql_8_4_cdc_works_with_documented_privileges() {
     let server = MySqlTestServer::start_with(&[]);
     server.sql(
         "CREATE USER reader IDENTIFIED BY 'reads'; GRANT SELECT, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader; \
