@@ -129,8 +129,9 @@ fn dashboard_and_rules_use_only_exported_metrics() {
     for file in find_files(&directory.join("prometheus"), "yml") {
         texts.push(fs::read_to_string(file).unwrap());
     }
-    let sources: String = find_files(&root().join("connectors/src"), "rs")
+    let sources: String = find_files(&root().join("connectors"), "rs")
         .iter()
+        .filter(|file| !file.starts_with(root().join("connectors/tests")))
         .map(|file| fs::read_to_string(file).unwrap())
         .collect();
 
