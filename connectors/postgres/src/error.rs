@@ -125,7 +125,7 @@ fn classify(code: &str, is_raised: bool, is_in_function: bool) -> PgErrorCause {
 }
 
 /// Returns whether a SQLSTATE means invalid authorization or insufficient privilege.
-pub(super) fn is_denial(code: &str) -> bool {
+pub(crate) fn is_denial(code: &str) -> bool {
     code.starts_with("28") || code == "42501"
 }
 

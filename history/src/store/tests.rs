@@ -135,7 +135,7 @@ async fn corrupt_database_is_quarantined_and_newer_format_is_rejected() {
         .unwrap();
     store.close(2_000).await.unwrap();
     let error = HistoryStore::open(&path).await.unwrap_err().to_string();
-    assert!(error.contains("format 9"), "{error}");
+    assert!(error.contains("format version 9"), "{error}");
 }
 
 #[tokio::test]

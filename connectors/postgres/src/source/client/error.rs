@@ -77,7 +77,7 @@ impl PgErrorResponse {
 
     /// Returns whether the server rejected the credentials or their privileges.
     fn is_denial(&self) -> bool {
-        !self.is_local && crate::postgres::error::is_denial(&self.code)
+        !self.is_local && crate::error::is_denial(&self.code)
     }
 
     /// Returns the error kind, which determines how the engine reacts.

@@ -54,7 +54,7 @@ impl HttpSinkResponse {
             let overall = detect_failure(&document, sent);
             if let Some(failed) = overall.or_else(|| find_any_failure(&document, sent)) {
                 // Without a status, only an authentication error code yields `Auth`.
-                let is_denied = failed.status.is_none_or(super::response::is_denial);
+                let is_denied = failed.status.is_none_or(super::is_denial);
                 let error = self.body_failure_error(failed.kind, &failed.reason);
                 return Err(error.denied_if(is_denied));
             }
