@@ -6,10 +6,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says whether the platform has to be set up */
+        /** Returns whether initial setup is required */
         get: operations["getSetup"];
         put?: never;
-        /** Makes the first administrator, with the token that the node has printed */
+        /** Creates the first administrator, using the setup token that the node printed */
         post: operations["setUp"];
         delete?: never;
         options?: never;
@@ -26,7 +26,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Opens a session */
+        /** Logs in and creates a session */
         post: operations["logIn"];
         delete?: never;
         options?: never;
@@ -43,7 +43,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends the session */
+        /** Logs out of the current session */
         post: operations["logOut"];
         delete?: never;
         options?: never;
@@ -60,7 +60,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends all sessions of the caller */
+        /** Logs out of all of the caller's sessions */
         post: operations["logOutEverywhere"];
         delete?: never;
         options?: never;
@@ -75,7 +75,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says who is signed in and what they may do */
+        /** Returns the current user and their permissions */
         get: operations["getMe"];
         put?: never;
         post?: never;
@@ -93,7 +93,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Changes one's own password and ends one's other sessions */
+        /** Changes the caller's password and ends their other sessions */
         put: operations["changePassword"];
         post?: never;
         delete?: never;
@@ -109,7 +109,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists what one has marked */
+        /** Lists the caller's favorites */
         get: operations["readFavourites"];
         put?: never;
         post?: never;
@@ -127,10 +127,10 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Marks a workflow, source or sink as a favourite; `kind` is `workflows`, `sources` or `sinks` */
+        /** Adds a workflow, source or sink to the caller's favorites; `kind` is `workflows`, `sources` or `sinks` */
         put: operations["setFavourite"];
         post?: never;
-        /** Takes the mark of a favourite away */
+        /** Removes a favorite */
         delete: operations["unsetFavourite"];
         options?: never;
         head?: never;
@@ -144,7 +144,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Sends a browser to the provider of identities that the setting `oidc` names; `to` is the page that is wanted */
+        /** Redirects to the identity provider configured in the `oidc` setting; `to` is the page to return to */
         get: operations["signInElsewhere"];
         put?: never;
         post?: never;
@@ -161,7 +161,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lets in whom the provider sends back */
+        /** Completes a sign-in when the identity provider redirects back */
         get: operations["comeBack"];
         put?: never;
         post?: never;
@@ -178,11 +178,11 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says whether one's own account has a second factor */
+        /** Returns the caller's two-factor authentication status */
         get: operations["getSecondFactor"];
-        /** Takes the first code, and shows spare codes this once */
+        /** Confirms two-factor enrollment with a first code and returns recovery codes, which are shown only once */
         put: operations["confirmSecondFactor"];
-        /** Shows what an app makes codes of, this once; it counts from the first code on */
+        /** Starts two-factor enrollment and returns the secret, which is shown only once; it takes effect after confirmation */
         post: operations["beginSecondFactor"];
         delete?: never;
         options?: never;
@@ -199,7 +199,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends one's own second factor */
+        /** Disables two-factor authentication for the caller */
         post: operations["endSecondFactor"];
         delete?: never;
         options?: never;
@@ -217,7 +217,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Ends the second factor of somebody who has lost it */
+        /** Resets two-factor authentication for a user who has lost access */
         delete: operations["resetSecondFactor"];
         options?: never;
         head?: never;
@@ -231,7 +231,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists one's own open sessions, last used first; an administrator sees all */
+        /** Lists the caller's active sessions, most recently used first; administrators see all sessions */
         get: operations["listSessions"];
         put?: never;
         post?: never;
@@ -251,7 +251,7 @@ export interface paths {
         get?: never;
         put?: never;
         post?: never;
-        /** Ends a session */
+        /** Revokes a session */
         delete: operations["endSession"];
         options?: never;
         head?: never;
@@ -265,10 +265,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists one's own API tokens; an administrator sees all */
+        /** Lists the caller's API tokens; administrators see all tokens */
         get: operations["listTokens"];
         put?: never;
-        /** Makes an API token and shows it this once */
+        /** Creates an API token, which is shown only once */
         post: operations["createToken"];
         delete?: never;
         options?: never;
@@ -300,10 +300,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists people */
+        /** Lists users */
         get: operations["listUsers"];
         put?: never;
-        /** Adds a person */
+        /** Creates a user */
         post: operations["createUser"];
         delete?: never;
         options?: never;
@@ -318,12 +318,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a person */
+        /** Returns a user */
         get: operations["getUser"];
-        /** Changes a person */
+        /** Updates a user */
         put: operations["updateUser"];
         post?: never;
-        /** Removes a person with their sessions and tokens */
+        /** Deletes a user, along with their sessions and tokens */
         delete: operations["deleteUser"];
         options?: never;
         head?: never;
@@ -338,7 +338,7 @@ export interface paths {
             cookie?: never;
         };
         get?: never;
-        /** Sets a person's password and ends their sessions */
+        /** Resets a user's password and ends their sessions */
         put: operations["resetPassword"];
         post?: never;
         delete?: never;
@@ -357,7 +357,7 @@ export interface paths {
         /** Lists sources */
         get: operations["listSources"];
         put?: never;
-        /** Makes a source */
+        /** Creates a source */
         post: operations["createSource"];
         delete?: never;
         options?: never;
@@ -374,7 +374,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries a source that is not saved */
+        /** Tests an unsaved source */
         post: operations["testSource"];
         delete?: never;
         options?: never;
@@ -389,12 +389,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a source */
+        /** Returns a source */
         get: operations["getSource"];
-        /** Changes a source */
+        /** Updates a source */
         put: operations["updateSource"];
         post?: never;
-        /** Removes a source that no workflow names */
+        /** Deletes a source that no workflow uses */
         delete: operations["deleteSource"];
         options?: never;
         head?: never;
@@ -410,7 +410,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries a source */
+        /** Tests a saved source */
         post: operations["testSavedSource"];
         delete?: never;
         options?: never;
@@ -425,7 +425,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says where this node takes what is pushed to a source */
+        /** Returns the address at which this node accepts messages for a push source */
         get: operations["getSourceAddress"];
         put?: never;
         post?: never;
@@ -444,7 +444,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sends a message to a source that is pushed to, as a sender would, and answers once its workflow has acknowledged it */
+        /** Sends a test message to a push source, and responds once the workflow has acknowledged it */
         post: operations["publishToSource"];
         delete?: never;
         options?: never;
@@ -459,7 +459,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the workflows that name a source */
+        /** Lists the workflows that use a source */
         get: operations["listSourceWorkflows"];
         put?: never;
         post?: never;
@@ -479,7 +479,7 @@ export interface paths {
         /** Lists sinks */
         get: operations["listSinks"];
         put?: never;
-        /** Makes a sink */
+        /** Creates a sink */
         post: operations["createSink"];
         delete?: never;
         options?: never;
@@ -496,7 +496,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries a sink that is not saved */
+        /** Tests an unsaved sink */
         post: operations["testSink"];
         delete?: never;
         options?: never;
@@ -511,12 +511,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a sink */
+        /** Returns a sink */
         get: operations["getSink"];
-        /** Changes a sink */
+        /** Updates a sink */
         put: operations["updateSink"];
         post?: never;
-        /** Removes a sink that no workflow names */
+        /** Deletes a sink that no workflow uses */
         delete: operations["deleteSink"];
         options?: never;
         head?: never;
@@ -532,7 +532,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tries a sink */
+        /** Tests a saved sink */
         post: operations["testSavedSink"];
         delete?: never;
         options?: never;
@@ -547,7 +547,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the workflows that name a sink */
+        /** Lists the workflows that use a sink */
         get: operations["listSinkWorkflows"];
         put?: never;
         post?: never;
@@ -564,10 +564,10 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists schemas, without their texts */
+        /** Lists schemas, without their definitions */
         get: operations["listSchemas"];
         put?: never;
-        /** Registers a version of a schema; one that says what the latest does is not made again */
+        /** Registers a schema version, unless it is identical to the latest one */
         post: operations["registerSchema"];
         delete?: never;
         options?: never;
@@ -584,7 +584,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Says whether a version could be registered, and what would get lost */
+        /** Checks whether a schema version could be registered, and reports incompatibilities */
         post: operations["checkSchema"];
         delete?: never;
         options?: never;
@@ -599,12 +599,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a schema with its latest version */
+        /** Returns a schema with its latest version */
         get: operations["getSchema"];
-        /** Changes a schema's owner, description and compatibility */
+        /** Updates a schema's owner, description and compatibility mode */
         put: operations["updateSchema"];
         post?: never;
-        /** Removes a schema that no workflow names */
+        /** Deletes a schema that no workflow uses */
         delete: operations["deleteSchema"];
         options?: never;
         head?: never;
@@ -635,7 +635,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** The versions under the name that the Go Hermod gives them */
+        /** Lists the versions of a schema; an alias for compatibility with the Go version of Hermod */
         get: operations["listSchemaHistory"];
         put?: never;
         post?: never;
@@ -652,7 +652,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a version of a schema */
+        /** Returns a version of a schema */
         get: operations["getSchemaVersion"];
         put?: never;
         post?: never;
@@ -669,7 +669,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the workflows that name a schema */
+        /** Lists the workflows that use a schema */
         get: operations["listSchemaWorkflows"];
         put?: never;
         post?: never;
@@ -686,7 +686,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the tags of workflows, sources and sinks, with how many bear each */
+        /** Lists the tags of workflows, sources and sinks, with usage counts */
         get: operations["readTags"];
         put?: never;
         post?: never;
@@ -703,7 +703,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says of all workflows at once how they are */
+        /** Returns a status summary of all workflows */
         get: operations["getOverview"];
         put?: never;
         post?: never;
@@ -723,7 +723,7 @@ export interface paths {
         /** Lists workflows */
         get: operations["listWorkflows"];
         put?: never;
-        /** Makes a workflow */
+        /** Creates a workflow */
         post: operations["createWorkflow"];
         delete?: never;
         options?: never;
@@ -740,7 +740,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Checks a bundle that is not saved */
+        /** Validates an unsaved bundle */
         post: operations["validateBundle"];
         delete?: never;
         options?: never;
@@ -757,7 +757,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Says what a workflow, saved or not, would do with a message; nothing is written */
+        /** Traces a message through a saved or unsaved workflow, without writing anything */
         post: operations["traceMessage"];
         delete?: never;
         options?: never;
@@ -774,7 +774,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Takes a bundle in, stopped, all or nothing */
+        /** Imports a bundle atomically, leaving the workflow stopped */
         post: operations["importBundle"];
         delete?: never;
         options?: never;
@@ -789,12 +789,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a workflow */
+        /** Returns a workflow */
         get: operations["getWorkflow"];
-        /** Saves a workflow as its next version */
+        /** Saves a new version of a workflow */
         put: operations["updateWorkflow"];
         post?: never;
-        /** Removes a workflow that is stopped */
+        /** Deletes a stopped workflow */
         delete: operations["deleteWorkflow"];
         options?: never;
         head?: never;
@@ -808,7 +808,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the versions that are kept, newest first */
+        /** Lists the retained versions of a workflow, newest first */
         get: operations["listVersions"];
         put?: never;
         post?: never;
@@ -825,7 +825,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a version */
+        /** Returns a version of a workflow */
         get: operations["getVersion"];
         put?: never;
         post?: never;
@@ -844,7 +844,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Saves an old version as the next one */
+        /** Rolls back by saving an earlier version as a new one */
         post: operations["rollBack"];
         delete?: never;
         options?: never;
@@ -859,7 +859,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a workflow with its sources and sinks, secrets left out */
+        /** Exports a workflow with its sources and sinks, without secrets */
         get: operations["exportBundle"];
         put?: never;
         post?: never;
@@ -878,7 +878,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets a workflow run */
+        /** Starts a workflow */
         post: operations["startWorkflow"];
         delete?: never;
         options?: never;
@@ -895,7 +895,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Stops a workflow; what was taken is delivered */
+        /** Stops a workflow; accepted messages are still delivered */
         post: operations["stopWorkflow"];
         delete?: never;
         options?: never;
@@ -910,7 +910,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Checks a workflow as it is saved */
+        /** Validates a saved workflow */
         get: operations["validateWorkflow"];
         put?: never;
         post?: never;
@@ -927,7 +927,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows how a workflow is */
+        /** Returns a workflow's status */
         get: operations["getStatus"];
         put?: never;
         post?: never;
@@ -946,7 +946,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets the source of a running workflow copy its tables once more while changes go on */
+        /** Starts a new snapshot of a running workflow's source tables, while change capture continues */
         post: operations["takeSnapshot"];
         delete?: never;
         options?: never;
@@ -961,7 +961,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Sends some of the messages that take an edge, ten a second at most, credentials in them masked */
+        /** Streams a sample of the messages that pass along an edge, at most ten per second, with credentials masked */
         get: operations["tapEdge"];
         put?: never;
         post?: never;
@@ -980,7 +980,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Pauses a sink of a workflow: it gets nothing, and what waits for it stays, until it is resumed */
+        /** Pauses delivery to a sink; its backlog is retained until it is resumed */
         post: operations["pauseSink"];
         delete?: never;
         options?: never;
@@ -997,7 +997,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets a sink go on that was paused */
+        /** Resumes a paused sink */
         post: operations["resumeSink"];
         delete?: never;
         options?: never;
@@ -1014,7 +1014,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Has a sink that is away be tried at once */
+        /** Retries an unreachable sink immediately */
         post: operations["trySink"];
         delete?: never;
         options?: never;
@@ -1031,7 +1031,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets a sink skip what waits for it: it never gets that */
+        /** Skips a sink's backlog; the skipped messages are never delivered to it */
         post: operations["skipSink"];
         delete?: never;
         options?: never;
@@ -1046,7 +1046,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists messages that the workflow's buffer has, newest first: those that wait, and with `keep` those that were delivered; credentials in them are masked */
+        /** Lists the messages in a workflow's buffer, newest first, with credentials masked; includes delivered messages if `keep` is set */
         get: operations["listMessages"];
         put?: never;
         post?: never;
@@ -1063,7 +1063,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a message that the workflow's buffer has, its first 64 KiB; credentials in it are masked */
+        /** Returns the first 64 KiB of a message in a workflow's buffer, with credentials masked */
         get: operations["getMessage"];
         put?: never;
         post?: never;
@@ -1082,7 +1082,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sends messages that the buffer of a running workflow has once more, as they came: to all of its sinks, or to some */
+        /** Resends buffered messages of a running workflow, as originally ingested, to some or all of its sinks */
         post: operations["sendMessagesAgain"];
         delete?: never;
         options?: never;
@@ -1097,7 +1097,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists dead letters of all nodes, without their messages */
+        /** Lists the dead letters on all nodes, without their messages */
         get: operations["listDeadLetters"];
         put?: never;
         post?: never;
@@ -1114,7 +1114,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a dead letter with its message */
+        /** Returns a dead letter with its message */
         get: operations["getDeadLetter"];
         put?: never;
         post?: never;
@@ -1133,7 +1133,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Puts dead letters back as new messages */
+        /** Replays dead letters as new messages */
         post: operations["replayDeadLetters"];
         delete?: never;
         options?: never;
@@ -1150,7 +1150,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Drops dead letters */
+        /** Discards dead letters */
         post: operations["discardDeadLetters"];
         delete?: never;
         options?: never;
@@ -1165,7 +1165,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Counts the open dead letters of all nodes by their cause */
+        /** Groups a workflow's open dead letters on all nodes by cause */
         get: operations["listDeadLetterGroups"];
         put?: never;
         post?: never;
@@ -1182,7 +1182,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Counts the open dead letters of all workflows by their cause */
+        /** Groups the open dead letters of all workflows by cause */
         get: operations["listAllDeadLetterGroups"];
         put?: never;
         post?: never;
@@ -1201,7 +1201,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Puts a dead letter back as a new message, with another payload if one is given */
+        /** Replays a dead letter as a new message, optionally with a replacement payload */
         post: operations["replayDeadLetter"];
         delete?: never;
         options?: never;
@@ -1218,7 +1218,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Begins to replay, discard or count many dead letters, and goes on by itself */
+        /** Starts a background job that replays, discards or counts dead letters */
         post: operations["beginJob"];
         delete?: never;
         options?: never;
@@ -1233,7 +1233,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists the latest jobs, newest first */
+        /** Lists recent jobs, newest first */
         get: operations["listJobs"];
         put?: never;
         post?: never;
@@ -1250,7 +1250,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows how far a job is */
+        /** Returns a job's progress */
         get: operations["getJob"];
         put?: never;
         post?: never;
@@ -1269,7 +1269,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Ends a job between two writes; it says what is done */
+        /** Cancels a job between two writes and returns its progress */
         post: operations["cancelJob"];
         delete?: never;
         options?: never;
@@ -1284,7 +1284,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists one's own drafts, latest first */
+        /** Lists the caller's drafts, most recent first */
         get: operations["listDrafts"];
         put?: never;
         post?: never;
@@ -1301,12 +1301,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows one's own draft of a workflow, which need not exist yet */
+        /** Returns the caller's draft of a workflow; the workflow does not have to exist yet */
         get: operations["getDraft"];
-        /** Keeps one's own draft of a workflow; it is no version and never run */
+        /** Saves the caller's draft of a workflow; drafts are not versioned and never run */
         put: operations["saveDraft"];
         post?: never;
-        /** Drops one's own draft of a workflow */
+        /** Deletes the caller's draft of a workflow */
         delete: operations["deleteDraft"];
         options?: never;
         head?: never;
@@ -1320,7 +1320,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says who else is making something of a workflow */
+        /** Lists other users' drafts of a workflow */
         get: operations["listOthersDrafts"];
         put?: never;
         post?: never;
@@ -1355,11 +1355,11 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a worker */
+        /** Returns a worker */
         get: operations["getWorker"];
         put?: never;
         post?: never;
-        /** Removes a worker's entry */
+        /** Deletes a worker's registration */
         delete: operations["deleteWorker"];
         options?: never;
         head?: never;
@@ -1375,7 +1375,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets a worker give its workflows away */
+        /** Drains a worker, moving its workflows to other workers */
         post: operations["drainWorker"];
         delete?: never;
         options?: never;
@@ -1392,7 +1392,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets a worker take workflows again */
+        /** Allows a drained worker to accept workflows again */
         post: operations["resumeWorker"];
         delete?: never;
         options?: never;
@@ -1407,7 +1407,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows the cluster as this node knows it */
+        /** Returns the cluster as seen by this node */
         get: operations["getCluster"];
         put?: never;
         post?: never;
@@ -1443,7 +1443,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Hands leadership to a node */
+        /** Transfers leadership to a node */
         post: operations["transferLeader"];
         delete?: never;
         options?: never;
@@ -1458,7 +1458,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists what waits on the disks of nodes */
+        /** Lists the backlogs on the nodes' disks */
         get: operations["listBacklogs"];
         put?: never;
         post?: never;
@@ -1477,7 +1477,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Gives a stranded stream up, by name */
+        /** Declares an orphaned stream lost */
         post: operations["declareLost"];
         delete?: never;
         options?: never;
@@ -1509,7 +1509,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a connector */
+        /** Returns a connector */
         get: operations["getConnector"];
         put?: never;
         post?: never;
@@ -1526,7 +1526,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists what was done by whom, newest first */
+        /** Lists audit log entries, newest first */
         get: operations["listAudit"];
         put?: never;
         post?: never;
@@ -1545,7 +1545,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lets go of old entries */
+        /** Deletes old audit log entries */
         post: operations["trimAudit"];
         delete?: never;
         options?: never;
@@ -1560,7 +1560,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists settings that are not at their default */
+        /** Lists the settings that differ from their defaults */
         get: operations["listSettings"];
         put?: never;
         post?: never;
@@ -1577,12 +1577,12 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows a setting */
+        /** Returns a setting */
         get: operations["getSetting"];
-        /** Writes a setting; one that has its default has the tag "0" */
+        /** Saves a setting; a setting that is at its default has the `ETag` "0" */
         put: operations["saveSetting"];
         post?: never;
-        /** Puts a setting back to its default */
+        /** Resets a setting to its default */
         delete: operations["deleteSetting"];
         options?: never;
         head?: never;
@@ -1598,7 +1598,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sends a test over all channels of the setting `notification_settings`, in their order; a slow one holds up the next for a second at most */
+        /** Sends a test notification over every channel in `notification_settings`, in order; a slow channel delays the next by at most one second */
         post: operations["testNotifications"];
         delete?: never;
         options?: never;
@@ -1613,7 +1613,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists alerts: those that last, then those that are over */
+        /** Lists alerts, firing ones first */
         get: operations["listAlerts"];
         put?: never;
         post?: never;
@@ -1630,7 +1630,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows the rules as they are in force; the setting `alert_rules` changes them */
+        /** Returns the effective alert rules, which the `alert_rules` setting configures */
         get: operations["getAlertRules"];
         put?: never;
         post?: never;
@@ -1649,9 +1649,9 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tells nobody of an alert for a while */
+        /** Silences an alert for a period of time */
         post: operations["silenceAlert"];
-        /** Tells people of an alert again */
+        /** Removes an alert's silence */
         delete: operations["unsilenceAlert"];
         options?: never;
         head?: never;
@@ -1665,7 +1665,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Lists what people were told lately, and whether it has arrived */
+        /** Lists recent notifications and their delivery status */
         get: operations["listNotices"];
         put?: never;
         post?: never;
@@ -1684,7 +1684,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Lists what a source or sink sees on its other side, with a sample of one dataset if that is named */
+        /** Lists the datasets that a source or sink can access, optionally with a sample of one */
         post: operations["discover"];
         delete?: never;
         options?: never;
@@ -1699,7 +1699,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows where the metadata is kept */
+        /** Returns the metadata store configuration */
         get: operations["getDatabase"];
         /** Tests a database configuration and saves it to `db_config.yaml` for this node's next start */
         put: operations["saveDatabase"];
@@ -1719,7 +1719,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Tests a database configuration, and says what saving it would do to the existing state */
+        /** Tests a database configuration, and reports how saving it would affect the existing state */
         post: operations["testDatabase"];
         delete?: never;
         options?: never;
@@ -1734,7 +1734,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows the saved database configuration that waits for a restart */
+        /** Returns the saved database configuration that is waiting for a restart */
         get: operations["getPendingDatabase"];
         put?: never;
         post?: never;
@@ -1751,7 +1751,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows the latest lines of this node's log */
+        /** Lists this node's recent log lines */
         get: operations["listLogs"];
         put?: never;
         post?: never;
@@ -1768,7 +1768,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Sends the status of workflows as it changes, twice a second at most; with `workflow` also the counts of its nodes and edges */
+        /** Streams workflow status changes, at most twice a second; with `workflow`, also includes step and edge counts */
         get: operations["streamEvents"];
         put?: never;
         post?: never;
@@ -1785,7 +1785,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows how much was moved, waited and failed, step by step, for up to thirty days: in all, or of one workflow, source, sink or node */
+        /** Returns throughput, backlog and error metrics for up to 30 days, in total or for one workflow, source, sink or node */
         get: operations["getHistory"];
         put?: never;
         post?: never;
@@ -1802,7 +1802,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says what has happened, newest first: outages, restarts, takeovers, alerts, and what people have changed */
+        /** Returns the event history, newest first: outages, restarts, takeovers, alerts and user changes */
         get: operations["getTimeline"];
         put?: never;
         post?: never;
@@ -1819,7 +1819,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Says what this node is */
+        /** Returns this node's name, version and mode */
         get: operations["getVersionOfNode"];
         put?: never;
         post?: never;
@@ -1836,7 +1836,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Shows this document */
+        /** Returns this OpenAPI document */
         get: operations["getOpenApi"];
         put?: never;
         post?: never;
@@ -1853,7 +1853,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Reads the stream of a sink `sse` */
+        /** Subscribes to the stream of an `sse` sink */
         get: operations["readStream"];
         put?: never;
         post?: never;
@@ -1867,284 +1867,288 @@ export interface paths {
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
-        /** @description Whether the platform has to be set up. */
+        /** @description The state of initial setup. */
         SetupState: {
-            /** @description Whether there is no administrator yet. */
+            /** @description Whether setup is required because there is no administrator yet. */
             needed: boolean;
-            /** @description The provider of identities through which people can sign in, as they call it. */
+            /** @description Display name of the identity provider, if one is configured. */
             sign_in_with?: string | null;
         };
         /** @description A problem document (RFC 9457). */
         ProblemShape: {
-            /** @description A name of the error, `urn:hermod:error:` and its code. */
+            /** @description The error's URI: `urn:hermod:error:` followed by its code. */
             type: string;
-            /** @description What it is, the same for every occurrence. */
+            /** @description A short summary that is the same for every occurrence. */
             title: string;
             /**
              * Format: uint16
-             * @description The status of the answer.
+             * @description HTTP status code.
              */
             status: number;
-            /** @description What it is this time. */
+            /** @description An explanation of this occurrence. */
             detail: string;
-            /** @description The code; each has a page in the documentation. */
+            /** @description The error code. Each code has a page in the documentation. */
             code: string;
-            /** @description What to do. */
+            /** @description How to resolve the error. */
             hint: string;
-            /** @description The command that tells more. */
+            /** @description The command that explains the error. */
             more?: string;
-            /** @description Everything that is wrong with a document. */
+            /** @description The document's validation errors. */
             errors?: components["schemas"]["ProblemAt"][];
         };
-        /** @description Something that is wrong with a document, or that people should know of it. */
+        /** @description A validation error or warning for a document. */
         ProblemAt: {
-            /** @description JSON pointer to the value; empty for the document as a whole. */
+            /** @description JSON pointer to the value. Empty for the whole document. */
             pointer: string;
-            /** @description What is wrong and what to do. It quotes no secret (I10). */
+            /** @description The problem and how to fix it. Never contains secrets (I10). */
             message: string;
             /**
-             * @description Whether the document can be used nevertheless.
+             * @description Whether this is only a warning, so the document is still usable.
              * @default false
              */
             warning: boolean;
         };
-        /** @description Who is signed in. */
+        /** @description The current user. */
         Me: {
-            /** @description Their name. */
+            /** @description Username. */
             username: string;
-            /** @description Their name for people. */
+            /** @description The user's full name. */
             full_name: string;
-            /** @description What they may do, by this session or token. */
+            /** @description The effective role of this session or token. */
             role: components["schemas"]["RoleName"];
-            /** @description What the session's requests send as `X-CSRF-Token`; absent with a token. */
+            /** @description The value to send as `X-CSRF-Token`. Absent when authenticated with an API token. */
             csrf_token?: string | null;
-            /** @description Operations of this API that they may use. */
+            /** @description IDs of the API operations that the caller may use. */
             capabilities: string[];
         };
-        /** @description Role of a person or a token. */
+        /** @description The role of a user or token. */
         RoleName: "Viewer" | "Editor" | "Administrator";
-        /** @description Ids of what the caller has marked. */
+        /** @description IDs of the caller's favorites. */
         Favourites: {
             workflows: string[];
             sources: string[];
             sinks: string[];
         };
-        /** @description Whether a second factor is asked for. */
+        /** @description The two-factor authentication status of an account. */
         FactorState: {
-            /** @description Whether it is. */
+            /** @description Whether two-factor authentication is enabled. */
             active: boolean;
             /**
              * Format: uint
-             * @description How many codes are left for who has lost the device.
+             * @description Number of unused recovery codes.
              */
             spare_codes: number;
         };
-        /** @description What an app makes codes of. It is shown this once. */
+        /** @description The TOTP secret for an authenticator app. It is shown only once. */
         FactorOffer: {
-            /** @description To be typed. */
+            /** @description The secret, for manual entry. */
             secret: string;
-            /** @description To be scanned. */
+            /** @description The provisioning URI, for a QR code. */
             uri: string;
         };
-        /** @description Codes for who has lost the device, each good for once. They are shown this once. */
+        /** @description Single-use recovery codes for a lost device. They are shown only once. */
         SpareCodes: {
-            /** @description They. */
+            /** @description The recovery codes. */
             spare_codes: string[];
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole: {
             /** @description The objects. */
             data: components["schemas"]["SessionView"][];
         };
-        /** @description A session of a browser. */
+        /** @description A browser session. */
         SessionView: {
-            /** @description Its id; nothing with which one could take part in it. */
+            /** @description Session ID. It cannot be used to authenticate. */
             id: string;
-            /** @description Whose it is. */
+            /** @description The user who owns the session. */
             user: string;
-            /** @description From where it was opened. */
+            /** @description The IP address from which the session was created. */
             address: string;
-            /** @description Since when it is open. */
+            /** @description Creation time. */
             opened_at: string;
-            /** @description When it was last used, to within some minutes. */
+            /** @description Time of last use, accurate to a few minutes. */
             seen_at: string;
-            /** @description Whether it is the one that asks. */
+            /** @description Whether this is the caller's current session. */
             current: boolean;
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole2: {
             /** @description The objects. */
             data: components["schemas"]["TokenView"][];
         };
-        /** @description An API token without itself. */
+        /** @description An API token, without its secret. */
         TokenView: {
-            /** @description Its id. */
+            /** @description Token ID. */
             id: string;
-            /** @description For people. */
+            /** @description Display name. */
             name: string;
-            /** @description Whose it is. */
+            /** @description The user who owns the token. */
             user: string;
-            /** @description The most that it lets do. */
+            /** @description The highest role that the token grants. */
             role: components["schemas"]["RoleName"];
-            /** @description Parts of the platform that it opens; absent where it opens all. */
+            /** @description The API areas that the token can access. Absent if it can access all of them. */
             scopes?: string[];
-            /** @description When it was made. */
+            /** @description Creation time. */
             created_at: string;
-            /** @description When it ends. */
+            /** @description Expiry time. */
             expires_at?: string | null;
         };
-        /** @description An API token, this once. */
+        /** @description A newly created API token. */
         TokenMade: {
-            /** @description Its id. */
+            /** @description Token ID. */
             id: string;
-            /** @description Itself. It is kept nowhere and shown never again. */
+            /** @description The secret token. It is not stored and cannot be shown again. */
             token: string;
         };
-        /** @description A page of a list. */
+        /** @description One page of a list. */
         Page: {
-            /** @description The objects of the page. */
+            /** @description The objects on this page. */
             data: components["schemas"]["UserView"][];
             /**
              * Format: uint
-             * @description How many there are on all pages.
+             * @description Total number of objects across all pages.
              */
             total: number;
         };
-        /** @description A person. */
+        /** @description A user. */
         UserView: {
-            /** @description With which they log in; the id. */
+            /** @description The login name, which is also the user's ID. */
             username: string;
-            /** @description For people. */
+            /** @description The user's full name. */
             full_name: string;
-            /** @description For people. */
+            /** @description Email address. */
             email: string;
-            /** @description What they may do. */
+            /** @description The user's role. */
             role: components["schemas"]["RoleName"];
-            /** @description Whether they may log in. */
+            /** @description Whether the account is disabled and cannot log in. */
             disabled: boolean;
-            /** @description The version, as `If-Match` takes it. */
+            /** @description Object version, for use in `If-Match`. */
             etag: string;
-            /** @description When it was made. */
+            /** @description Creation time. */
             created_at: string;
-            /** @description When it was last changed. */
+            /** @description Last modification time. */
             changed_at: string;
         };
-        /** @description A page of a list. */
+        /** @description One page of a list. */
         Page2: {
-            /** @description The objects of the page. */
+            /** @description The objects on this page. */
             data: components["schemas"]["ConnectionView"][];
             /**
              * Format: uint
-             * @description How many there are on all pages.
+             * @description Total number of objects across all pages.
              */
             total: number;
         };
         /** @description A source or sink. */
         ConnectionView: {
-            /** @description Its id. */
+            /** @description Source or sink ID. */
             id: string;
-            /** @description Its kind. */
+            /** @description Connector type. */
             type: string;
-            /** @description Its configuration; a secret shows as `{"$secret": "set"}`. */
+            /** @description Connector configuration. Secrets appear as `{"$secret": "set"}`. */
             config: {
                 [key: string]: unknown;
             };
-            /** @description The version, as `If-Match` takes it. */
+            /** @description Object version, for use in `If-Match`. */
             etag: string;
-            /** @description When it was made. */
+            /** @description Creation time. */
             created_at: string;
-            /** @description When it was last changed. */
+            /** @description Last modification time. */
             changed_at: string;
         };
-        /** @description What came of trying a source or sink. */
+        /** @description The result of a connection test for a source or sink. */
         Probe: {
-            /** @description Whether it works. */
+            /** @description Whether the test passed. */
             ok: boolean;
-            /** @description The step that failed, or what was tried. */
+            /** @description The step that failed, or the check that was performed. */
             step: string;
-            /** @description Why it failed, or what was found, a line for each file. It quotes no secret (I10). */
+            /**
+             * @description The reason for the failure, or what the test found, with one line per file. Never contains
+             *     secrets (I10).
+             */
             message?: string | null;
             /**
              * Format: uint64
-             * @description How long it took.
+             * @description Duration of the test, in milliseconds.
              */
             took_ms: number;
-            /** @description What the other side still needs, and what to know of it. */
+            /** @description Missing prerequisites and other findings about the external system. */
             findings?: components["schemas"]["Finding"][];
         };
-        /** @description Something that a check has found, with what mends it. */
+        /** @description A finding from a connector check, with a suggested fix. */
         Finding: {
-            /** @description `note`, `warning`, or `fault` where it cannot run before this is mended. */
+            /** @description Severity: `note`, `warning`, or `fault` if the connector cannot run until it is fixed. */
             weight: string;
-            /** @description What was found. */
+            /** @description Description of the finding. */
             text: string;
-            /** @description The statement or setting that mends it, ready to be copied. */
+            /** @description The statement or setting that fixes it, ready to copy. */
             mend?: string | null;
         };
-        /** @description Where this node takes what is pushed to a source. */
+        /** @description The address at which this node accepts messages for a push source. */
         SourceAddress: {
             /**
              * Format: uint16
-             * @description Absent where the source is reached as the API is, and for gRPC on a node that has no port for it.
+             * @description The port. Absent if the source shares the API's address, or if it uses gRPC and this node
+             *     has no gRPC port.
              */
             port?: number | null;
-            /** @description The IP address that has this port, as a URL spells it; absent where all of the machine's have it. */
+            /** @description The IP address, formatted for use in a URL. Absent if the node listens on all interfaces. */
             host?: string | null;
         };
-        /** @description A message that a workflow has acknowledged. */
+        /** @description A message that the workflow has acknowledged. */
         Published: {
-            /** @description The id that it was given; that of the first where the source has made several of it. */
+            /** @description The assigned message ID. If the source produced several messages, the ID of the first. */
             id: string;
         };
-        /** @description The ids of workflows. */
+        /** @description The workflows that use a source, sink or schema. */
         Users: {
-            /** @description The workflows that name it. */
+            /** @description Workflow IDs. */
             workflows: string[];
         };
-        /** @description A page of a list. */
+        /** @description One page of a list. */
         Page3: {
-            /** @description The objects of the page. */
+            /** @description The objects on this page. */
             data: components["schemas"]["SchemaView"][];
             /**
              * Format: uint
-             * @description How many there are on all pages.
+             * @description Total number of objects across all pages.
              */
             total: number;
         };
-        /** @description A schema. */
+        /** @description A registered schema. */
         SchemaView: {
-            /** @description Its name. */
+            /** @description Schema name. */
             id: string;
             /**
              * Format: uint64
-             * @description Its latest version.
+             * @description Latest version number.
              */
             version: number;
-            /** @description What new versions have to keep. */
+            /** @description The compatibility mode that new versions must satisfy. */
             compatibility: string;
-            /** @description Who looks after it. */
+            /** @description The person or team that maintains the schema. */
             owner?: string | null;
-            /** @description For people. */
+            /** @description Human-readable description. */
             description?: string | null;
-            /** @description What the latest version is written in; in lists it is absent. */
+            /** @description Format of the latest version. Omitted in lists. */
             type?: string | null;
-            /** @description The text of the latest version; in lists it is absent. */
+            /** @description Definition of the latest version. Omitted in lists. */
             schema?: string | null;
-            /** @description The version of the object, as `If-Match` takes it. */
+            /** @description Object version, for use in `If-Match`. */
             etag: string;
-            /** @description When it was made. */
+            /** @description Creation time. */
             created_at: string;
-            /** @description When it was last changed. */
+            /** @description Last modification time. */
             changed_at: string;
         };
-        /** @description What is wrong with a document. */
+        /** @description The result of validating a document. */
         Findings: {
-            /** @description Whether it can be used. */
+            /** @description Whether the document is valid. */
             valid: boolean;
             /** @description Errors and warnings. */
             problems: components["schemas"]["ProblemAt"][];
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole3: {
             /** @description The objects. */
             data: components["schemas"]["SchemaVersionView"][];
@@ -2153,28 +2157,31 @@ export interface components {
         SchemaVersionView: {
             /**
              * Format: uint64
-             * @description Its number.
+             * @description Version number.
              */
             version: number;
-            /** @description What it is written in. */
+            /** @description Schema format. */
             type: string;
-            /** @description Its text. */
+            /** @description Schema definition. */
             schema: string;
-            /** @description What it refers to. */
+            /** @description The schemas that this one references. */
             references?: components["schemas"]["SchemaReference"][];
-            /** @description Who registered it. */
+            /** @description The user who registered the version. */
             author: string;
-            /** @description When. */
+            /** @description Registration time. */
             registered_at: string;
         };
-        /** @description A schema that another one names. */
+        /** @description A schema that another schema references. */
         SchemaReference: {
-            /** @description As what the other one names it: the `$ref` of a JSON Schema, the full name of an Avro type, the path of an `import`. */
+            /**
+             * @description The name by which it is referenced: the `$ref` in a JSON Schema, the full name of an Avro
+             *     type, or the path of a Protobuf `import`.
+             */
             name: string;
-            /** @description Its text; what is JSON may stand there as such. */
+            /** @description Schema definition. JSON definitions may be given inline instead of as a string. */
             schema: unknown;
         };
-        /** @description The tags that there are, each with how many bear it. */
+        /** @description The tags in use, with the number of objects that have each one. */
         Tags: {
             workflows: {
                 [key: string]: number;
@@ -2186,355 +2193,375 @@ export interface components {
                 [key: string]: number;
             };
         };
-        /** @description All workflows, and what people call the sources and sinks that their status speaks of. */
+        /** @description All workflows, with the display names of the sources and sinks that their statuses refer to. */
         Overview: {
             /** @description The workflows. */
             data: components["schemas"]["WorkflowBrief"][];
-            /** @description Names of sources by their ids; those without a name are left out. */
+            /** @description Source names by ID. Unnamed sources are omitted. */
             sources: {
                 [key: string]: string;
             };
-            /** @description The same of sinks. */
+            /** @description Sink names by ID. Unnamed sinks are omitted. */
             sinks: {
                 [key: string]: string;
             };
         };
-        /** @description A workflow among all of them: whether it is to run, and how it is. */
+        /** @description A workflow's entry in the overview. */
         WorkflowBrief: {
-            /** @description Its id. */
+            /** @description Workflow ID. */
             id: string;
-            /** @description Its name for people. */
+            /** @description Display name. */
             name?: string | null;
-            /** @description Whether it is to run. */
+            /** @description Whether the workflow should be running. */
             active: boolean;
-            /** @description What it does. */
+            /** @description Runtime status. */
             status?: components["schemas"]["WorkflowStatus"] | null;
         };
-        /** @description A workflow's status as its owner reported it. */
+        /** @description A workflow's status, as reported by its owner. */
         WorkflowStatus: {
-            /** @description Which workflow. */
+            /** @description Workflow ID. */
             workflow: string;
-            /** @description Where it stands. */
+            /** @description Current state. */
             state: components["schemas"]["WorkflowState"];
-            /** @description Why it is not simply running. */
+            /** @description Why the workflow is not running normally. */
             reason?: string | null;
-            /** @description The node that says so. */
+            /** @description The reporting node. */
             node?: string | null;
             /**
              * Format: uint64
-             * @description Epoch under which it runs (I5).
+             * @description The epoch of the current run (I5).
              */
             epoch?: number | null;
             /**
              * Format: uint64
-             * @description Version of the workflow that runs.
+             * @description The workflow version that is running.
              */
             version?: number | null;
             /**
              * Format: uint64
-             * @description Since when its node runs this version, in milliseconds since 1970; absent where it does not.
+             * @description When the node started running this version, in milliseconds since the Unix epoch. Absent if
+             *     it is not running.
              */
             since_ms?: number | null;
             /**
              * Format: uint64
-             * @description Messages that the buffer holds; absent where nobody knows.
+             * @description Number of messages in the buffer. Absent if unknown.
              */
             buffered?: number | null;
             /**
              * Format: uint64
-             * @description Number that the next message will get.
+             * @description Sequence number of the next message.
              */
             next?: number | null;
             /**
              * Format: uint64
-             * @description Dead letters that are still open; absent where nobody knows.
+             * @description Number of open dead letters. Absent if unknown.
              */
             dead_letters?: number | null;
-            /** @description Its source; absent where the workflow never ran. */
+            /** @description Source status. Absent if the workflow has never run. */
             source?: components["schemas"]["SourceState"] | null;
             /**
-             * @description Its sinks.
+             * @description Status of each sink.
              * @default []
              */
             sinks: components["schemas"]["SinkState"][];
             /**
-             * @description What its nodes have handled since this run began. Only the status of one workflow has it, from the node that
-             *     runs it.
+             * @description Message counts per step for the current run. Included only when the status of a single
+             *     workflow is fetched from the node that runs it.
              */
             nodes?: components["schemas"]["NodeCount"][];
-            /** @description What has taken its edges since this run began, as with `nodes`. */
+            /** @description Message counts per edge for the current run. Included whenever `nodes` is. */
             edges?: components["schemas"]["EdgeCount"][];
             /**
              * Format: uint64
-             * @description When this was so, in milliseconds since 1970.
+             * @description Time of this status, in milliseconds since the Unix epoch.
              */
             at_ms: number;
         };
-        /** @description Where a workflow stands. */
+        /** @description The state of a workflow. */
         WorkflowState: "waiting" | "probing" | "running" | "draining" | "stopped" | "completed" | "failed" | "unknown";
-        /** @description A source's status as its owner reported it. */
+        /** @description A source's status, as reported by its owner. */
         SourceState: {
-            /** @description Which source. */
+            /** @description Source ID. */
             id: string;
-            /** @description Its kind. */
+            /** @description Connector type. */
             type: string;
             /**
              * Format: uint64
-             * @description When the newest message came in, in milliseconds since 1970; absent before the first of this run.
+             * @description Ingest time of the newest message, in milliseconds since the Unix epoch. Absent until the
+             *     first message of the current run.
              */
             newest_ms?: number | null;
-            /** @description Why it gives or takes nothing at the moment, as the latest failure says it. */
+            /** @description The most recent error. */
             blocked?: string;
             /**
              * Format: uint64
-             * @description When the first failure was, in milliseconds since 1970.
+             * @description Time of the first failure, in milliseconds since the Unix epoch.
              * @default 0
              */
             blocked_since_ms?: number;
             /**
              * Format: uint64
-             * @description When the latest one was, in milliseconds since 1970.
+             * @description Time of the most recent failure, in milliseconds since the Unix epoch.
              * @default 0
              */
             blocked_latest_ms?: number;
             /**
              * Format: uint64
-             * @description How often it has failed since the first one.
+             * @description Number of failures during the outage.
              * @default 0
              */
             failures?: number;
             /**
-             * @description What it says of itself: `phase`, `gauges` with `name` and `value`, `warning`, and `snapshot` while it copies tables, with
-             *     `rows_done`, `rows`, `tables_done`, `tables` and `began_ms`.
+             * @description The source's own report: `phase`, `gauges` (each with `name` and `value`) and `warning`.
+             *     During a snapshot it also has `snapshot`, with `rows_done`, `rows`, `tables_done`, `tables`
+             *     and `began_ms`.
              */
             report?: unknown;
+            /**
+             * @description Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
+             *     unknown.
+             */
+            error_kind?: string | null;
         };
-        /** @description A sink's status as its owner reported it. */
+        /** @description A sink's status, as reported by its owner. */
         SinkState: {
-            /** @description Which sink. */
+            /** @description Sink ID. */
             id: string;
-            /** @description Its kind. */
+            /** @description Connector type. */
             type: string;
             /**
              * Format: uint64
-             * @description Messages that wait for it.
+             * @description Number of messages waiting for delivery.
              */
             backlog: number;
             /**
              * Format: uint64
-             * @description When the oldest message came in that it is being given, in milliseconds since 1970.
+             * @description Ingest time of the oldest message being delivered, in milliseconds since the Unix epoch.
              */
             oldest_ms?: number | null;
             /**
              * Format: uint64
-             * @description Number of the next message that it has to confirm; what is not meant for it is passed too, and so are dead letters.
+             * @description Sequence number of the next message to confirm. Also advances past dead letters and messages
+             *     that are not routed to this sink.
              */
             next: number;
-            /** @description Why it gives or takes nothing at the moment, as the latest failure says it. */
+            /** @description The most recent error. */
             blocked?: string;
             /**
              * Format: uint64
-             * @description When the first failure was, in milliseconds since 1970.
+             * @description Time of the first failure, in milliseconds since the Unix epoch.
              * @default 0
              */
             blocked_since_ms?: number;
             /**
              * Format: uint64
-             * @description When the latest one was, in milliseconds since 1970.
+             * @description Time of the most recent failure, in milliseconds since the Unix epoch.
              * @default 0
              */
             blocked_latest_ms?: number;
             /**
              * Format: uint64
-             * @description How often it has failed since the first one.
+             * @description Number of failures during the outage.
              * @default 0
              */
             failures?: number;
             /**
-             * @description Whether it catches up from the log by itself.
+             * @description Whether the sink has fallen behind and is catching up from the log independently.
              * @default false
              */
             lagging: boolean;
             /**
              * Format: uint64
-             * @description Messages that it has taken since this run began; absent where nobody knows.
+             * @description Number of messages delivered in the current run. Absent if unknown.
              */
             delivered?: number | null;
             /**
-             * @description Whether it is written to: `closed` where it is, `open` while it is paused after outages, `half_open` while one small batch
-             *     tries whether it is back.
+             * @description Circuit breaker state: `closed` during normal operation, `open` while writes are suspended
+             *     after an outage, or `half_open` while a small batch tests for recovery.
              */
             breaker?: string | null;
             /**
              * Format: uint64
-             * @description Most messages that it is given at once at this moment.
+             * @description Current maximum batch size, in messages.
              */
             batch_messages?: number | null;
-            /** @description Whether somebody has paused it: it gets nothing, and what waits for it stays. */
+            /**
+             * @description Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
+             *     retained.
+             */
             paused?: boolean;
+            /**
+             * @description Kind of the error in `trouble`, such as `unavailable`, `auth` or `misconfigured`. Absent if
+             *     unknown.
+             */
+            error_kind?: string | null;
         };
-        /** @description What a node of the graph has done since the run began; lower numbers than before are those of a new run. */
+        /** @description Message counts for a workflow step in the current run. Counts reset when a new run starts. */
         NodeCount: {
-            /** @description Id of the node. */
+            /** @description Step ID. */
             id: string;
             /**
              * Format: uint64
-             * @description Messages that came to it.
+             * @description Number of messages received.
              */
             processed: number;
             /**
              * Format: uint64
-             * @description Messages that it could not handle; those that a sink refuses for good are among them.
+             * @description Number of messages that failed, including those that a sink rejected permanently.
              */
             errors: number;
-            /** @description The latest of them. */
+            /** @description The most recent error. */
             last_error?: components["schemas"]["LastError"] | null;
         };
-        /** @description Why a node could not handle a message. */
+        /** @description The most recent error of a step. */
         LastError: {
-            /** @description The reason; no payload. */
+            /** @description The error message. Never contains payload data. */
             message: string;
             /**
              * Format: uint64
-             * @description When, in milliseconds since 1970.
+             * @description Time of the error, in milliseconds since the Unix epoch.
              */
             at_ms: number;
         };
-        /** @description What has taken an edge of the graph since the run began. */
+        /** @description The message count for a workflow edge in the current run. */
         EdgeCount: {
-            /** @description Id of the edge; one without is named after its ends, `FROM-TO` or `FROM-BRANCH-TO`. */
+            /** @description Edge ID. An edge without an explicit ID is named `FROM-TO` or `FROM-BRANCH-TO`. */
             id: string;
             /**
              * Format: uint64
-             * @description Messages that took it.
+             * @description Number of messages that passed along the edge.
              */
             passed: number;
         };
-        /** @description A page of a list. */
+        /** @description One page of a list. */
         Page4: {
-            /** @description The objects of the page. */
+            /** @description The objects on this page. */
             data: components["schemas"]["WorkflowView"][];
             /**
              * Format: uint
-             * @description How many there are on all pages.
+             * @description Total number of objects across all pages.
              */
             total: number;
         };
         /** @description A workflow. */
         WorkflowView: {
-            /** @description Its id. */
+            /** @description Workflow ID. */
             id: string;
-            /** @description Whether it is to run. */
+            /** @description Whether the workflow should be running. */
             active: boolean;
-            /** @description Whether it takes nothing more in, and is stopped once everything is delivered. */
+            /**
+             * @description Whether the workflow is draining: it accepts no new messages and stops once everything has
+             *     been delivered.
+             */
             draining?: boolean | null;
             /**
              * Format: uint64
-             * @description Its version: each save makes the next one.
+             * @description Workflow version, incremented on each save.
              */
             version: number;
-            /** @description The owner of its lease: node and start; absent without one. */
+            /** @description The lease owner, identified by node and process start. Absent if there is no lease. */
             owner_id?: string | null;
-            /** @description The owner's name, where it is known. */
+            /** @description The owner's name, if known. */
             owner?: string | null;
-            /** @description When the lease ends if it is not renewed. */
+            /** @description When the lease expires unless it is renewed. */
             lease_until?: string | null;
             /**
              * Format: uint64
-             * @description The epoch of the lease; it only grows.
+             * @description The lease epoch, which increases monotonically.
              */
             epoch?: number | null;
-            /** @description What it does. */
+            /** @description Runtime status. */
             status?: components["schemas"]["WorkflowStatus"] | null;
-            /** @description The version of the object, as `If-Match` takes it. */
+            /** @description Object version, for use in `If-Match`. */
             etag: string;
-            /** @description When it was made. */
+            /** @description Creation time. */
             created_at: string;
-            /** @description When it was last changed. */
+            /** @description Last modification time. */
             changed_at: string;
-            /** @description Who changed it last. */
+            /** @description The user who last modified the workflow. */
             changed_by?: string | null;
         };
-        /** @description A message's way through a graph. */
+        /** @description The path of a message through a workflow graph. */
         Trace: {
-            /** @description Each time that a node was given a message, in that order. */
+            /** @description Each step invocation, in order. */
             steps: components["schemas"]["TraceStep"][];
-            /** @description Ids of the sinks that would be given the message, or what became of it. */
+            /** @description IDs of the sinks that would receive the message or messages derived from it. */
             sinks: string[];
-            /** @description Whether it goes on beyond the last step; only so many are told. */
+            /** @description Whether the trace was truncated because it has too many steps. */
             more: boolean;
         };
-        /** @description A node that was given a message. */
+        /** @description One invocation of a step. */
         TraceStep: {
-            /** @description Id of the node. */
+            /** @description Step ID. */
             node: string;
-            /** @description Type of the node. */
+            /** @description Step type. */
             type: string;
-            /** @description What came to it. */
+            /** @description The input message. */
             input: components["schemas"]["MessageView"];
-            /** @description What it let out, once for each edge that it takes. */
+            /** @description The output messages, one for each edge taken. */
             outputs: components["schemas"]["TraceOutput"][];
-            /** @description What became of the message here. */
+            /** @description The outcome of the step. */
             outcome: components["schemas"]["TraceOutcome"];
-            /** @description Why the node could not handle it. */
+            /** @description The error, if the step failed. */
             error?: components["schemas"]["TraceError"] | null;
         };
-        /** @description A message as it is shown, long ones cut. */
+        /** @description A message rendered for display. Long messages are truncated. */
         MessageView: {
-            /** @description Its id. */
+            /** @description Message ID. */
             id: string;
-            /** @description What happened. */
+            /** @description The operation that the message represents. */
             operation: components["schemas"]["Operation"];
-            /** @description The key by which order is kept. */
+            /** @description The ordering key. */
             key?: string | null;
-            /** @description Where it came from, as far as the source says so: the database. */
+            /** @description The source database, if the source provides one. */
             database?: string | null;
-            /** @description The schema in the database. */
+            /** @description The database schema. */
             schema?: string | null;
             /** @description The table, collection, topic or path. */
             table?: string | null;
-            /** @description Texts beside the payload. */
+            /** @description Key-value metadata that accompanies the payload. */
             metadata?: {
                 [key: string]: string;
             };
-            /** @description The payload as it is, byte for byte, as far as `truncated` and `encoding` do not say otherwise. */
+            /** @description The payload, byte for byte, unless `truncated` or `encoding` is set. */
             payload: string;
-            /** @description How the payload stands here; absent where it is text. */
+            /** @description The encoding of `payload`. Absent for plain text. */
             encoding?: components["schemas"]["Encoding"] | null;
             /**
              * Format: uint64
-             * @description Bytes that were left out at the ends of long texts, above all of the payload.
+             * @description Number of bytes cut from the ends of long values, mainly the payload.
              */
             truncated?: number | null;
             /**
              * Format: uint64
-             * @description When it was taken in, in milliseconds since 1970.
+             * @description Ingest time, in milliseconds since the Unix epoch.
              */
             at_ms?: number | null;
         };
-        /** @description What happened to the thing that a message tells of. */
+        /** @description The change operation that a message represents. */
         Operation: "event" | "create" | "update" | "delete" | "snapshot";
-        /** @description How bytes stand as text. */
+        /** @description The encoding of a binary payload. */
         Encoding: "base64";
-        /** @description A message that a node let out. */
+        /** @description A message emitted by a step. */
         TraceOutput: {
-            /** @description Id of the edge that it takes; absent where none leads on, and it ends here. */
+            /** @description ID of the edge taken. Absent if there is no outgoing edge, so the message stops here. */
             edge?: string | null;
-            /** @description The branch, where the node has several. */
+            /** @description The output branch, if the step has more than one. */
             branch?: string | null;
             /** @description The message. */
             message: components["schemas"]["MessageView"];
         };
-        /** @description What a node did with a message. */
+        /** @description The outcome of a step for one message. */
         TraceOutcome: "passed" | "dropped" | "failed" | "delivered";
-        /** @description Why a node could not handle a message. */
+        /** @description The error from a failed step. */
         TraceError: {
-            /** @description The reason. */
+            /** @description The error message. */
             message: string;
-            /** @description JSON pointer to the node in what was sent. */
+            /** @description JSON pointer to the step in the request. */
             pointer?: string | null;
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole4: {
             /** @description The objects. */
             data: components["schemas"]["VersionView"][];
@@ -2543,557 +2570,574 @@ export interface components {
         VersionView: {
             /**
              * Format: uint64
-             * @description Its number.
+             * @description Version number.
              */
             version: number;
-            /** @description Who saved it. */
+            /** @description The user who saved the version. */
             author: string;
-            /** @description Why. */
+            /** @description Description of the change. */
             message: string;
-            /** @description When. */
+            /** @description When the version was saved. */
             saved_at: string;
-            /** @description What it says; in lists it is absent. */
+            /** @description The workflow document. Omitted in lists. */
             document?: {
                 [key: string]: unknown;
             } | null;
         };
-        /** @description A bundle, secrets left out. */
+        /** @description An exported bundle, without secrets. */
         BundleView: {
             /** @description The workflow. */
             workflow: {
                 [key: string]: unknown;
             };
-            /** @description Its sources. */
+            /** @description The workflow's sources. */
             sources: {
                 [key: string]: unknown;
             }[];
-            /** @description Its sinks. */
+            /** @description The workflow's sinks. */
             sinks: {
                 [key: string]: unknown;
             }[];
-            /** @description The schema that it names. */
+            /** @description The schemas that the workflow uses. */
             schemas?: {
                 [key: string]: unknown;
             }[];
         };
-        /** @description A message that has taken the edge. */
+        /** @description A message that passed along the tapped edge. */
         TappedMessage: {
             /**
              * Format: uint64
-             * @description The how-manieth it was since somebody began to look, from 1.
+             * @description Position among the messages seen since the tap started, counting from 1.
              */
             seq: number;
             /**
              * Format: uint64
-             * @description Its number in the workflow's buffer, counted as `next` of the workflow and of its sinks is.
+             * @description Sequence number in the workflow's buffer, comparable with `next` of the workflow and its
+             *     sinks.
              */
             number: number;
             /**
              * Format: uint64
-             * @description The run whose buffer that is.
+             * @description The epoch that `number` belongs to.
              */
             epoch: number;
             /**
              * Format: uint64
-             * @description When it took the edge, in milliseconds since 1970.
+             * @description When the message passed along the edge, in milliseconds since the Unix epoch.
              */
             at_ms: number;
-            /** @description The message, at most 64 KiB of it, values that look like credentials masked. */
+            /** @description The message, truncated to 64 KiB, with likely credentials masked. */
             message: components["schemas"]["MessageView"];
-            /** @description The message as the source gave it, likewise; absent where no node has changed it since. */
+            /**
+             * @description The message as the source produced it, truncated and masked in the same way. Absent if no
+             *     step has modified it.
+             */
             entered?: components["schemas"]["MessageView"] | null;
         };
-        /** @description How many messages have taken the edge since somebody began to look. */
+        /** @description Message counts for the edge since the tap started. */
         TapCount: {
             /**
              * Format: uint64
-             * @description All of them.
+             * @description Total number of messages.
              */
             seen: number;
             /**
              * Format: uint64
-             * @description Those that were sent.
+             * @description Number of messages sent to the viewer.
              */
             shown: number;
             /**
              * Format: uint64
-             * @description Those that were not looked at, because there were too many.
+             * @description Number of messages skipped because the rate was too high.
              */
             dropped: number;
         };
-        /** @description That nothing more comes. */
+        /** @description Signals the end of the tap. */
         TapEnd: {
-            /** @description Why, for people. */
+            /** @description Human-readable reason. */
             reason: string;
         };
-        /** @description Messages of all nodes, the newest first. */
+        /** @description Buffered messages from all nodes, newest first. */
         KeptPage: {
             /** @description The messages. */
             data: components["schemas"]["KeptMessage"][];
-            /** @description How far each node was looked through. */
+            /** @description The scan position on each node. */
             parts: components["schemas"]["KeptPart"][];
-            /** @description Which nodes have answered. */
+            /** @description The nodes that were queried. */
             nodes: components["schemas"]["NodeAnswer"][];
         };
-        /** @description A message that a buffer has. */
+        /** @description A message in a workflow's buffer. */
         KeptMessage: {
-            /** @description The node that has it. */
+            /** @description The node that stores the message. */
             node: string;
             /**
              * Format: uint64
-             * @description Its number there: a sink whose `next` is higher has it or has passed it by, while the workflow runs under the same epoch.
+             * @description Sequence number on that node. Within the same epoch, a sink whose `next` is higher has
+             *     either received or skipped the message.
              */
             seq: number;
             /**
              * Format: uint64
-             * @description The epoch whose numbers these are.
+             * @description The epoch that the sequence number belongs to.
              */
             epoch: number;
-            /** @description The message as it came, credentials in it masked. */
+            /** @description The message as it was ingested, with credentials masked. */
             message: components["schemas"]["MessageView"];
         };
-        /** @description How much of a node's messages was looked at. */
+        /** @description How far one node's messages were scanned. */
         KeptPart: {
-            /** @description The node. */
+            /** @description Node name. */
             node: string;
             /**
              * Format: uint64
-             * @description Below which number to go on: the `before` of the next question; absent where there is nothing more.
+             * @description The `before` value for the next page. Absent if there are no more messages.
              */
             next?: number | null;
             /**
              * Format: uint64
-             * @description The lowest number that the times allow: the `from` with which all of them are sent again.
+             * @description The lowest sequence number in the time range. Use it as `from` to resend the whole range.
              */
             first?: number | null;
             /**
              * Format: uint64
-             * @description When the oldest message came in that the node still has, in milliseconds since 1970.
+             * @description Ingest time of the oldest message that the node still retains, in milliseconds since the
+             *     Unix epoch.
              */
             oldest_ms?: number | null;
         };
-        /** @description Whether a node has answered a question about its own data. */
+        /** @description Whether a node responded to a cluster-wide query. */
         NodeAnswer: {
-            /** @description Which node. */
+            /** @description Node name. */
             node: string;
-            /** @description Whether it has answered; what a silent one holds is not known, and never counted as nothing. */
+            /** @description Whether the node responded. If not, its data is unknown and must not be taken as empty. */
             answered: boolean;
         };
-        /** @description What was sent once more. */
+        /** @description The result of resending messages. */
         SentAgain: {
             /**
              * Format: uint64
-             * @description How many messages.
+             * @description Number of messages resent.
              */
             sent: number;
             /**
              * Format: uint64
-             * @description The `from` with which to go on; absent once all are sent.
+             * @description The `from` value for the next request. Absent once all messages have been resent.
              */
             next?: number | null;
         };
-        /** @description Dead letters of all nodes, each node's ordered by number. */
+        /** @description Dead letters from all nodes, ordered by sequence number within each node. */
         DeadLetterPage: {
             /** @description The dead letters. */
             data: components["schemas"]["DeadLetter"][];
             /**
              * Format: uint64
-             * @description How many there are that fit the question, on the nodes that answered.
+             * @description Number of matching dead letters on the nodes that responded.
              */
             total: number;
-            /** @description Who was asked. */
+            /** @description The nodes that were queried. */
             nodes: components["schemas"]["NodeAnswer"][];
         };
-        /** @description A dead letter. Its name is its node and its number there. */
+        /** @description A dead letter, identified by its node and sequence number. */
         DeadLetter: {
-            /** @description The node whose disk holds it. */
+            /** @description The node that stores the dead letter. */
             node: string;
             /**
              * Format: uint64
-             * @description Its number among the workflow's dead letters there.
+             * @description Sequence number among the workflow's dead letters on that node.
              */
             seq: number;
-            /** @description Id of the message. */
+            /** @description Message ID. */
             message_id: string;
-            /** @description Why it could not be delivered, as the other side says it. */
+            /** @description The error that prevented delivery. */
             reason: string;
-            /** @description Kind of the failure. */
+            /** @description Error kind. */
             kind: string;
-            /** @description Where it failed. */
+            /** @description Where the message failed. */
             origin: components["schemas"]["LetterOrigin"];
-            /** @description Sinks that did not get it. */
+            /** @description The sinks that did not receive the message. */
             sinks: string[];
             /**
              * Format: uint32
-             * @description How often it was tried.
+             * @description Number of delivery attempts.
              */
             attempts: number;
             /**
              * Format: uint64
-             * @description When, in milliseconds since 1970.
+             * @description Time of the failure, in milliseconds since the Unix epoch.
              */
             at_ms: number;
             /** @description `open`, `replayed` or `discarded`. */
             state: string;
-            /** @description What it was before it was replayed and failed again. */
+            /** @description The earlier dead letter, if the message was replayed and failed again. */
             replay_of?: components["schemas"]["ReplayOf"] | null;
-            /** @description The message; in lists it is absent. */
+            /** @description The message. Omitted in lists. */
             message?: unknown;
-            /** @description The message's payload as it is, to be changed for a replay; in lists it is absent. */
+            /** @description The raw payload, which can be edited for a replay. Omitted in lists. */
             content?: components["schemas"]["Payload"] | null;
         };
         /** @description Where a message failed. */
         LetterOrigin: {
-            /** @description `sink`, `node` of the graph, or `log`: it is lost to damage of the data log. */
+            /**
+             * @description `sink`, `node` (a workflow step), or `log` (the message was lost to write-ahead log
+             *     corruption).
+             */
             at: string;
-            /** @description Id of the sink or node; the place of the damage in the log. */
+            /** @description ID of the sink or step, or the location of the corruption in the log. */
             id: string;
         };
-        /** @description The dead letter that a message was before it was replayed. */
+        /** @description The earlier dead letter that a message was replayed from. */
         ReplayOf: {
-            /** @description The node whose disk holds it. */
+            /** @description The node that stores the dead letter. */
             node: string;
             /**
              * Format: uint64
-             * @description Its number there.
+             * @description Sequence number on that node.
              */
             seq: number;
             /**
              * Format: uint32
-             * @description How often the message was tried until then, in all its lives.
+             * @description Total delivery attempts up to that point, across all replays.
              */
             attempts: number;
             /**
              * Format: uint64
-             * @description When it failed for the first time, in milliseconds since 1970; absent where nobody knows any more.
+             * @description Time of the original failure, in milliseconds since the Unix epoch. Absent if no longer
+             *     known.
              */
             first_ms?: number | null;
         };
-        /** @description A payload as text: what is no UTF-8 is in base64. */
+        /** @description A payload as a string. Payloads that are not valid UTF-8 are base64-encoded. */
         Payload: {
             /** @description The payload, byte for byte. */
             payload: string;
-            /** @description Absent where the text is the payload. */
+            /** @description The encoding of `payload`. Absent for plain text. */
             encoding?: components["schemas"]["Encoding"] | null;
         };
-        /** @description What came of a replay or a discard. */
+        /** @description The result of replaying or discarding dead letters. */
         Changed: {
             /**
              * Format: uint64
-             * @description So many were changed.
+             * @description Number of dead letters replayed or discarded.
              */
             changed: number;
             /**
              * Format: uint64
-             * @description So many were not open any more, or are not there.
+             * @description Number of dead letters that were no longer open or did not exist.
              */
             skipped: number;
             /**
              * Format: uint64
-             * @description So many could not be changed, and are as they were.
+             * @description Number of dead letters left unchanged because of an error.
              */
             failed: number;
-            /** @description Who was asked. */
+            /** @description The nodes that were queried. */
             nodes: components["schemas"]["NodeAnswer"][];
         };
-        /** @description The open dead letters of all nodes by their cause. */
+        /** @description The open dead letters of all nodes, grouped by cause. */
         LetterGroups: {
-            /** @description The groups, the greatest first. */
+            /** @description The groups, largest first. */
             groups: components["schemas"]["LetterGroup"][];
             /**
              * Format: uint64
-             * @description How many are open, on the nodes that answered.
+             * @description Number of open dead letters on the nodes that responded.
              */
             total: number;
-            /** @description Who was asked. */
+            /** @description The nodes that were queried. */
             nodes: components["schemas"]["NodeAnswer"][];
-            /** @description Whether each of them is in one of the groups. There may be too many to look at, or too many causes. */
+            /**
+             * @description Whether the groups cover every open dead letter. False if there are too many dead letters or
+             *     too many distinct causes.
+             */
             complete: boolean;
         };
-        /** @description Open dead letters of one cause: same workflow, same place, same kind, same reason. */
+        /** @description Open dead letters with the same workflow, origin, error kind and reason. */
         LetterGroup: {
-            /** @description Whose they are. */
+            /** @description Workflow ID. */
             workflow: string;
-            /** @description Where they failed. */
+            /** @description Where the messages failed. */
             origin: components["schemas"]["LetterOrigin"];
-            /** @description Sinks that did not get them. */
+            /** @description The sinks that did not receive the messages. */
             sinks: string[];
-            /** @description Kind of the failure. */
+            /** @description Error kind. */
             kind: string;
-            /** @description Why: `#` stands for numbers, `…` for what was quoted. */
+            /** @description The normalized reason, with numbers replaced by `#` and quoted text by `…`. */
             reason: string;
-            /** @description The reason of the latest one, as the other side says it. */
+            /** @description The verbatim reason of the most recent dead letter. */
             example: string;
             /**
              * Format: uint64
-             * @description How many there are.
+             * @description Number of dead letters in the group.
              */
             count: number;
             /**
              * Format: uint64
-             * @description When the first of them failed for the first time, in milliseconds since 1970.
+             * @description Time of the earliest original failure, in milliseconds since the Unix epoch.
              */
             first_ms: number;
             /**
              * Format: uint64
-             * @description When the latest of them failed, in milliseconds since 1970.
+             * @description Time of the most recent failure, in milliseconds since the Unix epoch.
              */
             last_ms: number;
             /**
              * Format: uint64
-             * @description How many of them were replayed before and have failed again.
+             * @description Number of dead letters in the group that failed again after a replay.
              * @default 0
              */
             again: number;
         };
-        /** @description Work on many dead letters. */
+        /** @description A background job that replays or discards dead letters. */
         Job: {
-            /** @description Its id; a later one is greater. */
+            /** @description Job ID. IDs sort by creation time. */
             id: string;
-            /** @description Whose dead letters. */
+            /** @description The workflow that the dead letters belong to. */
             workflow: string;
-            /** @description What is done with them. */
+            /** @description The action being applied. */
             action: components["schemas"]["JobAction"];
-            /** @description With which; of many numbers the first hundred. */
+            /** @description The selected dead letters. At most the first 100 sequence numbers are listed. */
             which: components["schemas"]["Selection"];
             /**
              * Format: uint32
-             * @description So many a second at most.
+             * @description Maximum number of dead letters per second.
              */
             rate_per_second?: number | null;
-            /** @description Whether they are only counted. */
+            /** @description Whether the matching dead letters are only counted. */
             dry_run: boolean;
-            /** @description Where it stands. */
+            /** @description Job state. */
             state: components["schemas"]["JobState"];
             /**
              * Format: uint64
-             * @description So many were open and fitted when it began.
+             * @description Number of open dead letters that matched when the job started.
              */
             matched: number;
             /**
              * Format: uint64
-             * @description So many were changed.
+             * @description Number of dead letters replayed or discarded.
              */
             changed: number;
             /**
              * Format: uint64
-             * @description So many were not there, or were not open any more when it came to them.
+             * @description Number of dead letters that did not exist or were no longer open when the job reached them.
              */
             skipped: number;
             /**
              * Format: uint64
-             * @description So many could not be changed, and are as they were.
+             * @description Number of dead letters left unchanged because of an error.
              */
             failed: number;
             /**
-             * @description Where those that fit go when they are replayed. One may go to several sinks.
+             * @description The sinks that the matching dead letters are replayed to. A dead letter may count toward
+             *     several sinks.
              * @default []
              */
             sinks: components["schemas"]["JobShare"][];
             /**
-             * @description Who was asked.
+             * @description The nodes that were queried.
              * @default []
              */
             nodes: components["schemas"]["JobPart"][];
-            /** @description Who began it. */
+            /** @description The user who started the job. */
             by: string;
             /**
              * Format: uint64
-             * @description When, in milliseconds since 1970.
+             * @description Start time, in milliseconds since the Unix epoch.
              */
             started_ms: number;
             /**
              * Format: uint64
-             * @description When it ended, in milliseconds since 1970.
+             * @description End time, in milliseconds since the Unix epoch.
              */
             ended_ms?: number | null;
-            /** @description The node that sees to it. */
+            /** @description The node that coordinates the job. */
             node: string;
-            /** @description What there is to say about it. */
+            /** @description Details about the job's state. */
             message?: string | null;
         };
-        /** @description What is done with dead letters. */
+        /** @description The action to apply to dead letters. */
         JobAction: "replay" | "discard";
-        /** @description Which dead letters to replay or discard: by number on one node, or all open ones that fit. */
+        /**
+         * @description Selects dead letters to replay or discard: either by sequence number on one node, or all open
+         *     ones that match the filters.
+         */
         Selection: {
-            /** @description Only those of this node; needed with `seqs`. */
+            /** @description Only dead letters stored on this node. Required with `seqs`. */
             node?: string | null;
-            /** @description These numbers. */
+            /** @description Sequence numbers of the dead letters to select. */
             seqs?: number[] | null;
             /**
-             * @description All open ones; either this or `seqs`.
+             * @description Selects all open dead letters. Set either this or `seqs`.
              * @default false
              */
             all?: boolean;
-            /** @description Of all: only those that this sink did not get. */
+            /** @description With `all`, only dead letters that were not delivered to this sink. */
             sink?: string | null;
-            /** @description Of all: only those of this kind of failure. */
+            /** @description With `all`, only dead letters with this error kind. */
             kind?: string | null;
-            /** @description Of all: only those that failed at this sink or node. */
+            /** @description With `all`, only dead letters that failed at this sink or step. */
             origin?: string | null;
-            /** @description Of all: only those that failed for this reason, as a group says it. */
+            /** @description With `all`, only dead letters with this normalized reason, as reported by a group. */
             reason?: string | null;
         };
-        /** @description Where a job stands. */
+        /** @description The state of a job. */
         JobState: "running" | "done" | "cancelled" | "failed" | "interrupted";
-        /** @description How many dead letters go to a sink. */
+        /** @description The number of dead letters destined for one sink. */
         JobShare: {
-            /** @description Which sink. */
+            /** @description Sink ID. */
             sink: string;
             /**
              * Format: uint64
-             * @description How many.
+             * @description Number of dead letters.
              */
             count: number;
         };
-        /** @description What a job does on one node. */
+        /** @description A job's progress on one node. */
         JobPart: {
-            /** @description Which node. */
+            /** @description Node name. */
             node: string;
-            /** @description Whether it has answered; what a silent one holds is not known, and never counted as nothing. */
+            /** @description Whether the node responded. If not, its data is unknown and must not be taken as empty. */
             answered: boolean;
             /**
              * Format: uint64
-             * @description So many fit there.
+             * @description Number of matching dead letters on the node.
              */
             matched: number;
             /**
              * Format: uint64
-             * @description So many of them were changed.
+             * @description Number of those that were replayed or discarded.
              */
             changed: number;
             /**
              * Format: uint64
-             * @description The number that the next dead letter had there when it began: what fails again comes back from it on. Absent until
-             *     that is known.
+             * @description The node's next dead letter sequence number when the job started. Messages that fail again
+             *     are numbered from here. Absent until known.
              */
             end?: number | null;
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole5: {
             /** @description The objects. */
             data: components["schemas"]["Job"][];
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole6: {
             /** @description The objects. */
             data: components["schemas"]["DraftNote"][];
         };
-        /** @description That there is a draft. */
+        /** @description A summary of a draft. */
         DraftNote: {
-            /** @description Of which workflow. */
+            /** @description Workflow ID. */
             workflow: string;
-            /** @description Whose. */
+            /** @description The draft's author. */
             user: string;
             /**
              * Format: uint64
-             * @description The workflow's version that it began with; absent where there was none.
+             * @description The workflow version that the draft is based on. Absent for a new workflow.
              */
             base_version?: number | null;
             /**
              * Format: uint64
-             * @description When it was last written, in milliseconds since 1970.
+             * @description When the draft was last saved, in milliseconds since the Unix epoch.
              */
             changed_ms: number;
         };
-        /** @description What somebody is making of a workflow. */
+        /** @description A user's draft of a workflow. */
         DraftView: {
             /**
              * Format: uint64
-             * @description The workflow's version that it began with; absent where there was none.
+             * @description The workflow version that the draft is based on. Absent for a new workflow.
              */
             base_version?: number | null;
-            /** @description What it says; a secret shows as `{"$secret": "set"}`. */
+            /** @description The draft's content. Secrets appear as `{"$secret": "set"}`. */
             document: {
                 [key: string]: unknown;
             };
             /**
              * Format: uint64
-             * @description When it was last written, in milliseconds since 1970.
+             * @description When the draft was last saved, in milliseconds since the Unix epoch.
              */
             changed_ms: number;
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole7: {
             /** @description The objects. */
             data: components["schemas"]["WorkerView"][];
         };
         /** @description A worker. */
         WorkerView: {
-            /** @description Its id. */
+            /** @description Worker ID. */
             id: string;
-            /** @description For people. */
+            /** @description Display name. */
             name: string;
-            /** @description The id of the node behind it. */
+            /** @description ID of the node that runs the worker. */
             node?: string | null;
-            /** @description Whether it was heard of lately. */
+            /** @description Whether the worker has sent a heartbeat recently. */
             alive: boolean;
-            /** @description When it was last heard of. */
+            /** @description Time of the last heartbeat. */
             seen_at?: string | null;
-            /** @description Whether it gives its workflows away. */
+            /** @description Whether the worker is handing its workflows over to other workers. */
             draining: boolean;
             /**
              * Format: uint
-             * @description Workflows whose lease it holds.
+             * @description Number of workflows whose lease the worker holds.
              */
             workflows: number;
-            /** @description Everything else that it says of itself. */
+            /** @description Other properties reported by the worker. */
             details: {
                 [key: string]: unknown;
             };
-            /** @description The version, as `If-Match` takes it. */
+            /** @description Object version, for use in `If-Match`. */
             etag: string;
         };
-        /** @description The cluster as one node knows it. */
+        /** @description The cluster as seen by one node. */
         Cluster: {
-            /** @description The node that says so. */
+            /** @description The reporting node. */
             node: string;
             /** @description The leader's name, if one is known. */
             leader?: string | null;
             /**
              * Format: uint64
-             * @description The term, where the store has terms.
+             * @description The current Raft term, if the store uses Raft.
              */
             term?: number | null;
-            /** @description Whether a write would be taken now. */
+            /** @description Whether a write would currently be accepted. */
             writable: boolean;
             /**
              * Format: uint32
-             * @description How many more nodes may be lost.
+             * @description Number of additional node failures that the cluster can tolerate.
              */
             survives: number;
-            /** @description Its members. */
+            /** @description The cluster's members. */
             members: components["schemas"]["Member"][];
-            /** @description How many losses it survives, in words. */
+            /** @description A description of the cluster's fault tolerance. */
             outlook?: string | null;
-            /** @description What would make it survive more. */
+            /** @description A suggestion for improving fault tolerance. */
             advice?: string | null;
-            /** @description Whether too few voters are reachable for any change. Earlier releases omit it. */
+            /** @description Whether too few voters are reachable to make changes. Omitted by earlier releases. */
             quorum_lost?: boolean | null;
         };
-        /** @description A node of the cluster. */
+        /** @description A member of the cluster. */
         Member: {
-            /** @description Its name. */
+            /** @description Node name. */
             name: string;
-            /** @description Its id, as sixteen hexadecimal digits. */
+            /** @description Node ID, as 16 hexadecimal digits. */
             id: string;
-            /** @description Where other nodes reach it. */
+            /** @description The address at which other nodes reach this member. */
             address: string;
             /** @description `leader`, `follower`, `learner`, `candidate` or `client`. */
             role: string;
-            /** @description Whether it has a vote. */
+            /** @description Whether the member is a voter. */
             voter: boolean;
             /**
              * Format: uint64
-             * @description How long ago it was last heard of; absent where nobody knows.
+             * @description Time since the last contact, in milliseconds. Absent if unknown.
              */
             heard_ms_ago?: number | null;
-            /** @description Version of its program; absent where nobody knows. */
+            /** @description The member's Hermod version. Absent if unknown. */
             version?: string | null;
-            /** @description The disk that holds its log; absent where nobody knows. */
+            /** @description The disk that holds the member's write-ahead log. Absent if unknown. */
             disk?: components["schemas"]["DiskSpace"] | null;
         };
-        /** @description Room of a disk, as its node last said. */
+        /** @description Disk capacity, as last reported by the node. */
         DiskSpace: {
             /**
              * Format: uint64
@@ -3102,848 +3146,861 @@ export interface components {
             total_bytes: number;
             /**
              * Format: uint64
-             * @description What is free for Hermod, in bytes.
+             * @description Space available to Hermod, in bytes.
              */
             free_bytes: number;
         };
-        /** @description What waits on the disks of nodes. */
+        /** @description The backlogs on the nodes' disks. */
         Backlogs: {
             /** @description The streams. */
             data: components["schemas"]["Backlog"][];
         };
-        /** @description A stream of level `durable` on a disk. */
+        /** @description The on-disk backlog of a `durable` stream. */
         Backlog: {
-            /** @description Of which workflow. */
+            /** @description The workflow that the stream belongs to. */
             workflow: string;
-            /** @description Its name. */
+            /** @description Stream name. */
             stream: string;
-            /** @description The node whose disk holds it. */
+            /** @description The node whose disk holds the stream. */
             node: string;
             /**
              * Format: uint64
-             * @description Messages in it as last reported; absent where nobody knows.
+             * @description Last reported number of messages. Absent if unknown.
              */
             messages?: number | null;
             /**
              * Format: uint64
-             * @description When that was reported, in milliseconds since 1970.
+             * @description Time of that report, in milliseconds since the Unix epoch.
              */
             reported_ms?: number | null;
-            /** @description Whether its node is away or has been overtaken. */
+            /** @description Whether the backlog is orphaned because its node is down or has been fenced. */
             stranded: boolean;
-            /** @description Whether it was declared lost. */
+            /** @description Whether the backlog was declared lost. */
             barred: boolean;
         };
-        /** @description All connectors. */
+        /** @description The list of connectors. */
         Connectors: {
-            /** @description Sources first. */
+            /** @description The connectors, sources first. */
             data: components["schemas"]["Connector"][];
         };
-        /** @description A kind of source or sink. */
+        /** @description A source or sink connector type. */
         Connector: {
             /** @description Source or sink. */
             direction: components["schemas"]["Direction"];
-            /** @description What stands as `type`. */
+            /** @description The value to use as `type`. */
             type: string;
-            /** @description Its name for people. */
+            /** @description Display name. */
             title: string;
-            /** @description One sentence. */
+            /** @description One-sentence description. */
             summary: string;
-            /** @description How much it is to be trusted. */
+            /** @description Stability level. */
             stability: string;
-            /** @description JSON Schema of `config`; secrets have `writeOnly`. */
+            /** @description JSON Schema of `config`. Secrets are marked `writeOnly`. */
             schema: unknown;
-            /** @description A configuration that works. */
+            /** @description A working example configuration. */
             example: unknown;
             /**
-             * @description What it promises: `confirms`, `repeats`, `rereadable` and such; `batch` is the size of a sink's batches where a
-             *     document says nothing of it and the engine's default does not hold.
+             * @description The connector's guarantees, such as `confirms`, `repeats` and `rereadable`. `batch` is a
+             *     sink's default batch size, if it differs from the engine's default.
              */
             promises: unknown;
         };
-        /** @description Where messages go. */
+        /** @description Whether a connector is a source or a sink. */
         Direction: "source" | "sink";
-        /** @description A piece of the journal, newest first. */
+        /** @description One page of the audit log, newest first. */
         AuditPage: {
             /** @description The entries. */
             data: components["schemas"]["AuditView"][];
             /**
              * Format: uint64
-             * @description The `before` of the next page; absent on the last one.
+             * @description The `before` value for the next page. Absent on the last page.
              */
             next?: number | null;
         };
-        /** @description An entry of the journal. */
+        /** @description An audit log entry. */
         AuditView: {
             /**
              * Format: uint64
-             * @description Its number.
+             * @description Sequence number.
              */
             sequence: number;
-            /** @description When. */
+            /** @description Time of the action. */
             at: string;
-            /** @description Who; empty for the node itself. */
+            /** @description The user who performed the action. Empty if the node itself did. */
             user: string;
-            /** @description What. */
+            /** @description The action. */
             action: string;
-            /** @description Done to what. */
+            /** @description Kind of the affected object. */
             entity_kind: string;
-            /** @description Done to which. */
+            /** @description ID of the affected object. */
             entity_id: string;
-            /** @description What changed; secrets are left out. */
+            /** @description Details of the change, without secrets. */
             details: unknown;
         };
-        /** @description Where the journal begins. */
+        /** @description The result of trimming the audit log. */
         Trimmed: {
             /**
              * Format: uint64
-             * @description The first number that is kept.
+             * @description The first retained sequence number.
              */
             first: number;
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole8: {
             /** @description The objects. */
             data: components["schemas"]["SettingView"][];
         };
         /** @description A setting. */
         SettingView: {
-            /** @description Its name. */
+            /** @description Setting name. */
             name: string;
-            /** @description Its value. */
+            /** @description Setting value. */
             value: unknown;
-            /** @description The version, as `If-Match` takes it. */
+            /** @description Object version, for use in `If-Match`. */
             etag: string;
-            /** @description When it was last changed. */
+            /** @description Last modification time. */
             changed_at: string;
         };
-        /** @description What a test of the notifications has come to, channel by channel in the order in which they are tried. */
+        /** @description The results of a notification test, in the order that the channels are tried. */
         Tested: {
-            /** @description The channels. */
+            /** @description One result per channel. */
             results: components["schemas"]["TestResult"][];
         };
-        /** @description What has come of a test of a channel. */
+        /** @description The result of testing a notification channel. */
         TestResult: {
-            /** @description Which channel. */
+            /** @description The channel that was tested. */
             channel: components["schemas"]["Channel"];
-            /** @description Whether it has what it needs; else it was not tried. */
+            /** @description Whether the required settings are present. Unconfigured channels are skipped. */
             configured: boolean;
-            /** @description Whether the other side has taken the notice. */
+            /** @description Whether the receiver accepted the notification. */
             ok: boolean;
-            /** @description Why not. */
+            /** @description The reason for the failure. */
             error?: string | null;
             /**
              * Format: uint64
-             * @description How long it took, in milliseconds.
+             * @description Duration of the test, in milliseconds.
              */
             took_ms: number;
         };
-        /** @description A way to people. The order is that in which they are tried. */
+        /** @description A notification channel. Channels are tried in the order listed. */
         Channel: "email" | "slack" | "discord" | "webhook" | "telegram";
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole9: {
             /** @description The objects. */
             data: components["schemas"]["Alert"][];
         };
-        /** @description Something that people are told of. */
+        /** @description A firing or recently resolved alert. */
         Alert: {
-            /** @description Its id: the same whenever the same thing is the matter. */
+            /** @description Alert ID. The same kind and subject always produce the same ID. */
             id: string;
-            /** @description What it is about. */
+            /** @description The rule that raised the alert. */
             kind: components["schemas"]["Kind"];
-            /** @description The workflow or the node. */
+            /** @description The affected workflow or node. */
             subject: string;
-            /** @description What is the matter. */
+            /** @description Description of the problem. */
             text: string;
             /**
              * Format: uint64
-             * @description Since when it is so, in milliseconds since 1970.
+             * @description When the condition started, in milliseconds since the Unix epoch.
              */
             since_ms: number;
             /**
              * Format: uint64
-             * @description When people were last told of it, in milliseconds since 1970.
+             * @description When the last notification was issued, in milliseconds since the Unix epoch.
              */
             told_ms?: number | null;
             /**
              * Format: uint64
-             * @description Until when nobody is told of it, in milliseconds since 1970.
+             * @description When the silence expires, in milliseconds since the Unix epoch.
              */
             silenced_until_ms?: number | null;
             /**
              * Format: uint64
-             * @description When it was over, in milliseconds since 1970; absent while it lasts.
+             * @description When the alert resolved, in milliseconds since the Unix epoch. Absent while it is firing.
              */
             solved_ms?: number | null;
         };
-        /** @description What an alert is about. */
+        /** @description The condition that an alert rule checks. */
         Kind: "workflow_failed" | "workflow_stalled" | "dead_letters" | "lag" | "disk" | "quota" | "node_gone" | "certificate" | "slot";
-        /** @description All rules. */
+        /** @description The full set of alert rules. */
         Rules: {
-            /** @description One for each kind. */
+            /** @description One rule per alert kind. */
             rules: components["schemas"]["Rule"][];
             /**
              * Format: uint64
-             * @description How long after a notice of an alert that goes on another one comes, in seconds; 0 for never.
+             * @description Interval between repeat notifications for a firing alert, in seconds. 0 disables repeats.
              */
             repeat_s: number;
         };
-        /** @description A rule as it is in force. */
+        /** @description The effective configuration of an alert rule. */
         Rule: {
-            /** @description What it is about. */
+            /** @description The condition that the rule checks. */
             kind: components["schemas"]["Kind"];
-            /** @description Whether it is looked at. */
+            /** @description Whether the rule is evaluated. */
             enabled: boolean;
             /**
              * Format: uint64
-             * @description From where on it is a reason; absent where there is nothing to count.
+             * @description The threshold. Absent for rules that have none.
              */
             limit?: number | null;
             /**
              * Format: uint64
-             * @description How long it has to be so, in seconds.
+             * @description How long the condition must hold before the alert fires, in seconds.
              */
             after_s: number;
         };
-        /** @description Everything of a list that is never long. */
+        /** @description A complete list that is short enough not to need pagination. */
         Whole10: {
             /** @description The objects. */
             data: components["schemas"]["Notice"][];
         };
-        /** @description What people are told at one time. */
+        /** @description A notification that reports one or more alerts. */
         Notice: {
-            /** @description Its id: later ones are higher. */
+            /** @description Notification ID. IDs sort by creation time. */
             id: string;
             /**
              * Format: uint64
-             * @description When it was made, in milliseconds since 1970.
+             * @description Creation time, in milliseconds since the Unix epoch.
              */
             at_ms: number;
-            /** @description What it says. */
+            /** @description The alerts being reported. */
             lines: components["schemas"]["Line"][];
             /**
              * Format: uint
-             * @description Lines that it has no room for.
+             * @description Number of lines omitted because of the size limit.
              */
             left_out: number;
-            /** @description Its ways to people. */
+            /** @description Delivery status per channel. */
             deliveries: components["schemas"]["Delivery"][];
         };
-        /** @description What is said of one alert. */
+        /** @description The entry for one alert in a notification. */
         Line: {
-            /** @description What has become of it. */
+            /** @description The event being reported. */
             what: components["schemas"]["What"];
-            /** @description The alert's id. */
+            /** @description Alert ID. */
             alert: string;
-            /** @description What is the matter. */
+            /** @description Description of the problem. */
             text: string;
-            /** @description Where to look, below the address of the platform. */
+            /** @description Path of the relevant page, relative to the platform's base URL. */
             path: string;
         };
-        /** @description What has become of an alert. */
+        /** @description The alert event that a notification reports. */
         What: "begun" | "lasts" | "solved";
-        /** @description A notice on its way over a channel. */
+        /** @description Delivery status of a notification on one channel. */
         Delivery: {
-            /** @description Which channel. */
+            /** @description The notification channel. */
             channel: components["schemas"]["Channel"];
-            /** @description How far it has come. */
+            /** @description Delivery state. */
             state: components["schemas"]["DeliveryState"];
             /**
              * Format: uint32
-             * @description How often it was tried.
+             * @description Number of attempts so far.
              */
             attempts: number;
             /**
              * Format: uint64
-             * @description When it is tried next, in milliseconds since 1970.
+             * @description When the next attempt is due, in milliseconds since the Unix epoch.
              */
             next_ms?: number | null;
-            /** @description Why it was not taken, as the other side says it. */
+            /** @description The error from the last failed attempt. */
             error?: string | null;
         };
-        /** @description How far a notice has come over a channel. */
+        /** @description Delivery state of a notification on one channel. */
         DeliveryState: "waits" | "sent" | "given_up";
-        /** @description What a source or sink sees on its other side. */
+        /** @description The datasets that a source or sink can access. */
         Discovery: {
-            /** @description All that the configured account sees. */
+            /** @description All datasets visible to the configured account. */
             datasets: components["schemas"]["Dataset"][];
-            /** @description A few messages of the dataset that was asked for, as they would come. */
+            /** @description Sample messages from the requested dataset, as the source would produce them. */
             sample?: unknown[];
         };
-        /** @description Something that can be read or written: a table, a topic, a file. */
+        /** @description A table, topic or file that can be read or written. */
         Dataset: {
-            /** @description Namespace that it stands in, empty where there is none. */
+            /** @description The containing namespace, or empty if there is none. */
             schema: string;
-            /** @description Its name. */
+            /** @description Dataset name. */
             name: string;
-            /** @description What it is: `table`, `view`, `topic`. */
+            /** @description Dataset type, such as `table`, `view` or `topic`. */
             kind: string;
             /**
              * Format: uint64
-             * @description About how many rows it has, where that is known without counting.
+             * @description Estimated row count, if available without counting.
              */
             rows?: number | null;
             /**
              * Format: uint64
-             * @description About how many bytes it takes.
+             * @description Estimated size, in bytes.
              */
             bytes?: number | null;
-            /** @description Its columns: `name`, `kind`, `key`, `nullable`, `native` and such. */
+            /** @description The columns, with fields such as `name`, `kind`, `key`, `nullable` and `native`. */
             columns?: unknown[];
-            /** @description What to know before it is read. */
+            /** @description Findings to review before reading the dataset. */
             findings?: components["schemas"]["Finding"][];
         };
-        /** @description The metadata store, as `--db-type` and `--db-conn` name it. */
+        /** @description The metadata store configuration, as set by `--db-type` and `--db-conn`. */
         Database: {
             /** @description `raft`, `sqlite`, … */
             type: string;
-            /** @description The connection, the password in it masked (I10). */
+            /** @description The connection string, with the password masked (I10). */
             conn: string;
         };
-        /** @description A database configuration whose connection test has passed. */
+        /** @description A database configuration that has passed its connection test. */
         DatabaseChange: {
             /** @description `raft`, `sqlite`, … */
             type: string;
-            /** @description The connection, the password in it masked (I10). */
+            /** @description The connection string, with the password masked (I10). */
             conn: string;
             /** @description What happens to the existing state. */
             effect: components["schemas"]["DatabaseEffect"];
-            /** @description The same in words, and when it happens. */
+            /** @description A description of the effect and when it applies. */
             message: string;
-            /** @description What the administrator has to do for it to take effect. */
+            /** @description Steps that the administrator must take for the change to take effect. */
             warnings: string[];
         };
-        /** @description What a change of the database configuration does to the existing state. */
+        /** @description The effect of a database configuration change on the existing state. */
         DatabaseEffect: "unchanged" | "reconnect" | "copy";
-        /** @description The saved database configuration that waits for a restart. */
+        /** @description The saved database configuration that is waiting for a restart. */
         PendingDatabase: {
             /** @description Absent if the saved configuration is the one in use. */
             pending?: components["schemas"]["DatabaseChange"] | null;
         };
-        /** @description Lines of the node's log. */
+        /** @description Lines from the node's log. */
         Logs: {
             /** @description The lines, oldest first. */
             data: components["schemas"]["LogLine"][];
             /**
              * Format: uint64
-             * @description The `from` of the next question.
+             * @description The `from` value for the next request.
              */
             next: number;
         };
-        /** @description A line of the log. Whoever pushes it has left secrets out (I10). */
+        /** @description A log line, with secrets already removed (I10). */
         LogLine: {
             /**
              * Format: uint64
-             * @description Its number, given by the ring: 0, 1, 2, …
+             * @description Sequence number, starting at 0.
              */
             sequence: number;
             /**
              * Format: uint64
-             * @description When, in milliseconds since 1970.
+             * @description Timestamp, in milliseconds since the Unix epoch.
              */
             at_ms: number;
-            /** @description How bad it is. */
+            /** @description Severity. */
             level: components["schemas"]["LogLevel"];
-            /** @description The part of the program. */
+            /** @description The module that logged the line. */
             target: string;
-            /** @description Of which workflow, if it is of one. */
+            /** @description The related workflow, if any. */
             workflow?: string | null;
-            /** @description What happened, with its fields. */
+            /** @description The message, including its fields. */
             message: string;
         };
-        /** @description How bad it is. */
+        /** @description Severity of a log line. */
         LogLevel: "debug" | "info" | "warn" | "error";
-        /** @description Figures of all nodes over a time. */
+        /** @description Metrics history from all nodes. */
         History: {
             /**
              * Format: uint64
-             * @description When the first step began, in milliseconds since 1970.
+             * @description Start of the first interval, in Unix milliseconds.
              */
             from_ms: number;
             /**
              * Format: uint64
-             * @description Until when it goes, in milliseconds since 1970: the last step may not be over.
+             * @description End of the range, in Unix milliseconds. The last interval may be incomplete.
              */
             until_ms: number;
             /**
              * Format: uint64
-             * @description Length of a step, in milliseconds.
+             * @description Length of an interval, in milliseconds.
              */
             step_ms: number;
-            /** @description The figures of what was asked for. */
+            /** @description Metrics of the requested scope. */
             whole: components["schemas"]["Series"];
-            /** @description Those of each sink, where a workflow was asked for. */
+            /** @description Metrics per sink, if a workflow was requested. */
             sinks?: {
                 [key: string]: components["schemas"]["Series"];
             };
-            /** @description Which nodes have answered: what a silent one has done is missing. */
+            /** @description The nodes that were queried. Metrics from nodes that did not respond are missing. */
             nodes: components["schemas"]["NodeAnswer"][];
         };
-        /** @description Figures step by step; `null` where nobody has any, as while a node was away. */
+        /**
+         * @description Metric values per interval. A value is `null` if there is no data, for example while a node was
+         *     down.
+         */
         Series: {
-            /** @description Messages that came in. */
+            /** @description Number of messages ingested. */
             taken: (number | null)[];
-            /** @description Messages that sinks have confirmed, each counted once a sink. */
+            /** @description Number of messages acknowledged by sinks, counted once per sink. */
             delivered: (number | null)[];
-            /** @description Most messages that waited for a sink. */
+            /** @description Peak number of messages waiting for a sink. */
             waiting: (number | null)[];
-            /** @description Greatest age of a message that waited, in milliseconds. */
+            /** @description Maximum age of a waiting message, in milliseconds. */
             lag_ms: (number | null)[];
-            /** @description Failures of sources, nodes and sinks. */
+            /** @description Number of source, step and sink errors. */
             errors: (number | null)[];
-            /** @description Messages that became dead letters. */
+            /** @description Number of messages sent to the dead-letter queue. */
             dead_letters: (number | null)[];
-            /** @description Mean time from intake to the sink's confirmation, in microseconds. */
+            /** @description Mean latency from ingestion to sink acknowledgment, in microseconds. */
             latency_us: (number | null)[];
-            /** @description Least room on the disk, in bytes; empty unless it is about nodes. */
+            /** @description Minimum free disk space, in bytes. Empty except in node metrics. */
             free_bytes?: (number | null)[];
-            /** @description Size of the disk, in bytes; empty unless it is about nodes. */
+            /** @description Total disk size, in bytes. Empty except in node metrics. */
             total_bytes?: (number | null)[];
         };
-        /** @description What has happened, the newest first. */
+        /** @description Event history, newest first. */
         Timeline: {
             /** @description The events. */
             data: components["schemas"]["Event"][];
-            /** @description Which nodes have answered: what a silent one has seen is missing. */
+            /** @description The nodes that were queried. Events from nodes that did not respond are missing. */
             nodes: components["schemas"]["NodeAnswer"][];
         };
-        /** @description Something that has happened, at a moment or for a time. */
+        /** @description An event, either instantaneous or with a duration. */
         Event: {
             /**
              * Format: uint64
-             * @description When it began, in milliseconds since 1970.
+             * @description Start time, in Unix milliseconds.
              */
             at_ms: number;
             /**
              * Format: uint64
-             * @description When it was over; absent while it lasts, and as `at_ms` where it was a moment.
+             * @description End time. Absent while the event is ongoing, and equal to `at_ms` for an instantaneous
+             *     event.
              */
             until_ms?: number | null;
-            /** @description What it was. */
+            /** @description The kind of event. */
             kind: components["schemas"]["Happened"];
-            /** @description The node that says so, or that it is about. */
+            /** @description The node that reported the event or is affected by it. */
             node?: string;
-            /** @description The workflow that it is about. */
+            /** @description The affected workflow. */
             workflow?: string;
-            /** @description The source, the sink, or what else it is about. */
+            /** @description The affected source, sink or other component. */
             part?: string;
-            /** @description Why, in the words of the other side. */
+            /** @description The reason, as reported by the external system. */
             text?: string;
-            /** @description The node that had the workflow before. */
+            /** @description The node that previously ran the workflow. */
             from?: string;
-            /** @description Who has done it. */
+            /** @description The user who caused the event. */
             by?: string;
             /**
              * Format: uint64
-             * @description The version of the workflow that came with it.
+             * @description The workflow version associated with the event.
              */
             version?: number | null;
             /**
              * Format: uint64
-             * @description How often it was tried while it lasted.
+             * @description Number of failed attempts during the event.
              */
             failures?: number | null;
             /**
              * Format: uint64
-             * @description Most messages that waited while it lasted.
+             * @description Peak number of waiting messages during the event.
              */
             waiting?: number | null;
             /**
              * Format: uint64
-             * @description How many workflows it happened to, where it was more than one; `workflow` names none then.
+             * @description Number of affected workflows, if more than one. `workflow` is then empty.
              */
             workflows?: number | null;
         };
-        /** @description What has happened. */
+        /** @description The kind of an event. */
         Happened: "node_started" | "node_away" | "workflow_started" | "workflow_moved" | "workflow_taken_over" | "workflow_failed" | "workflow_completed" | "source_away" | "sink_away" | "no_room" | "workflow_published" | "workflow_switched_on" | "workflow_switched_off" | "workflow_removed" | "connection_changed" | "administered" | "alert";
-        /** @description This node, as it says itself. */
+        /** @description Information about this node. */
         NodeInfo: {
-            /** @description Its name in the cluster. */
+            /** @description The node's name in the cluster. */
             name: string;
-            /** @description Version of the program. */
+            /** @description Hermod version. */
             version: string;
             /** @description `api`, `standalone` or `worker`. */
             mode: string;
-            /** @description Whether it runs workflows itself. */
+            /** @description Whether the node runs workflows. */
             runs_workflows: boolean;
         };
-        /** @description A schema of anything. */
+        /** @description An arbitrary JSON object. */
         AnyObject: {
             [key: string]: unknown;
         };
-        /** @description The first administrator, with the token that the node has printed. */
+        /** @description A request to create the first administrator, using the setup token that the node printed. */
         Setup: {
-            /** @description From the setup link. */
+            /** @description The token from the setup link. */
             token: string;
-            /** @description Lower-case letters, digits, `.`, `_`, `-`, `@`. */
+            /** @description Username, consisting of lowercase letters, digits, `.`, `_`, `-` and `@`. */
             username: string;
-            /** @description Twelve characters at least. */
+            /** @description Password, at least 12 characters long. */
             password: string;
             /**
-             * @description For people.
+             * @description The user's full name.
              * @default
              */
             full_name?: string;
         };
-        /** @description Name and password. */
+        /** @description A request to log in with a username and password. */
         Login: {
-            /** @description Who. */
+            /** @description Username. */
             username: string;
-            /** @description Their password. */
+            /** @description Password. */
             password: string;
             /**
-             * @description A code of their second factor, if they have one.
+             * @description A two-factor code, if the account requires one.
              * @default null
              */
             code?: string | null;
         };
-        /** @description A new password of one's own. */
+        /** @description A request to change the caller's own password. */
         PasswordChange: {
-            /** @description The present one. */
+            /** @description The current password. */
             current: string;
-            /** @description Twelve characters at least. */
+            /** @description The new password, at least 12 characters long. */
             new: string;
         };
-        /** @description One's own password, once more. */
+        /** @description Confirms a sensitive change with the caller's password. */
         PasswordProof: {
-            /** @description It. */
+            /** @description The caller's current password. */
             password: string;
         };
-        /** @description A code of the app. */
+        /** @description A code from the authenticator app. */
         FactorCode: {
-            /** @description Six digits. */
+            /** @description The six-digit code. */
             code: string;
         };
-        /** @description An API token to be made. */
+        /** @description A request to create an API token. */
         NewToken: {
-            /** @description For people. */
+            /** @description Display name. */
             name: string;
-            /** @description The most that it lets do; one's own role at most. */
+            /** @description The highest role that the token grants. Cannot exceed the caller's own role. */
             role: components["schemas"]["RoleName"];
             /**
              * Format: uint32
-             * @description After so many days it ends; without, it lasts until it is revoked.
+             * @description Number of days until the token expires. If omitted, it is valid until revoked.
              * @default null
              */
             expires_in_days?: number | null;
             /**
-             * @description Parts of the platform that it opens, each the word after `/api/` in a path; without, it opens all.
+             * @description The API areas that the token can access, each named by the path segment after `/api/`. If
+             *     omitted, it can access all of them.
              * @default null
              */
             scopes?: ("alerts" | "audit" | "backlogs" | "cluster" | "config" | "connectors" | "dead-letters" | "drafts" | "events" | "history" | "jobs" | "logs" | "notices" | "overview" | "schemas" | "settings" | "sinks" | "sources" | "tags" | "timeline" | "users" | "workers" | "workflows")[] | null;
         };
-        /** @description A person to be added. */
+        /** @description A request to create a user. */
         NewUser: {
-            /** @description Lower-case letters, digits, `.`, `_`, `-`, `@`. */
+            /** @description Username, consisting of lowercase letters, digits, `.`, `_`, `-` and `@`. */
             username: string;
-            /** @description Twelve characters at least. */
+            /** @description Password, at least 12 characters long. */
             password: string;
-            /** @description What they may do. */
+            /** @description The user's role. */
             role: components["schemas"]["RoleName"];
             /**
-             * @description For people.
+             * @description The user's full name.
              * @default
              */
             full_name?: string;
             /**
-             * @description For people.
+             * @description Email address.
              * @default
              */
             email?: string;
         };
-        /** @description What a person becomes. */
+        /** @description A request to update a user. */
         UserChange: {
-            /** @description What they may do. */
+            /** @description The user's role. */
             role: components["schemas"]["RoleName"];
             /**
-             * @description For people.
+             * @description The user's full name.
              * @default
              */
             full_name?: string;
             /**
-             * @description For people.
+             * @description Email address.
              * @default
              */
             email?: string;
             /**
-             * @description Whether they may not log in.
+             * @description Whether the account is disabled and cannot log in.
              * @default false
              */
             disabled?: boolean;
         };
-        /** @description A new password of somebody else. */
+        /** @description A request to reset another user's password. */
         PasswordReset: {
-            /** @description Twelve characters at least. */
+            /** @description The new password, at least 12 characters long. */
             new: string;
         };
-        /** @description A source or sink to be written. What is not listed is kept too. */
+        /** @description A source or sink to save. Fields that are not listed here are stored too. */
         ConnectionDraft: {
-            /** @description Its id; one is made where there is none. */
+            /** @description Source or sink ID. Generated if omitted. */
             id?: string | null;
-            /** @description For people. */
+            /** @description Display name. */
             name?: string | null;
-            /** @description Its kind; see the connectors. */
+            /** @description Connector type, as listed by `GET /api/connectors`. */
             type: string;
             /**
-             * @description Its configuration. A secret that is absent, or `{"$secret": "set"}`, is as it was; `null` removes it.
+             * @description Connector configuration. A secret that is omitted or set to `{"$secret": "set"}` keeps its
+             *     stored value; `null` removes it.
              * @default {}
              */
             config?: {
                 [key: string]: unknown;
             };
-            /** @description What lists find it by: an array of texts. */
+            /** @description Tags for filtering lists, as an array of strings. */
             tags?: unknown;
-            /** @description The worker that it is bound to. */
+            /** @description The worker that the source or sink is pinned to. */
             worker_id?: string | null;
         };
-        /** @description A message as a sender would publish it. */
+        /** @description A test message to publish as if it came from a client. */
         TestMessage: {
-            /** @description The message itself, usually JSON; for GraphQL the whole request. */
+            /** @description The payload, usually JSON. For GraphQL, the whole request. */
             payload: string;
-            /** @description The key that a gRPC or GraphQL source asks of its senders, if it has one. */
+            /** @description The API key of a gRPC or GraphQL source, if it requires one. */
             api_key?: string | null;
-            /** @description The secret with which senders to a webhook sign, if it has one. */
+            /** @description The signing secret of a webhook, if it requires one. */
             secret?: string | null;
         };
-        /** @description A version to be registered. */
+        /** @description A request to register a schema version. */
         SchemaDraft: {
-            /** @description Name of the schema; one that is there gets another version. */
+            /** @description Schema name. If the schema exists, a new version is added to it. */
             name: string;
-            /** @description What it is written in: `json`, `avro` or `protobuf`. */
+            /** @description Schema format: `json`, `avro` or `protobuf`. */
             type: string;
-            /** @description Its text; what is JSON may stand there as such. */
+            /** @description Schema definition. JSON definitions may be given inline instead of as a string. */
             schema: unknown;
-            /** @description What it refers to. */
+            /** @description The schemas that this one references. */
             references?: components["schemas"]["SchemaReference"][];
-            /** @description Protobuf: the message that is meant; without it the first one of the file. */
+            /** @description The Protobuf message to use. Defaults to the first one in the file. */
             message?: string | null;
-            /** @description Who looks after it. */
+            /** @description The person or team that maintains the schema. */
             owner?: string | null;
-            /** @description For people. */
+            /** @description Human-readable description. */
             description?: string | null;
             /**
-             * @description What this and later versions have to keep: `backward` unless told otherwise, `forward`, `full`, each also with `_transitive`,
-             *     or `none`.
+             * @description The compatibility mode for this and later versions: `backward` (the default), `forward` or
+             *     `full`, each optionally with the suffix `_transitive`, or `none`.
              */
             compatibility?: string | null;
         };
-        /** @description What a schema says beside its versions. */
+        /** @description The properties of a schema that are independent of its versions. */
         SchemaSettings: {
             /**
-             * @description Who looks after it.
+             * @description The person or team that maintains the schema.
              * @default null
              */
             owner?: string | null;
             /**
-             * @description For people.
+             * @description Human-readable description.
              * @default null
              */
             description?: string | null;
             /**
-             * @description What new versions have to keep.
+             * @description The compatibility mode that new versions must satisfy.
              * @default null
              */
             compatibility?: string | null;
         };
-        /** @description A workflow to be written. What is not listed is kept too. */
+        /** @description A workflow to save. Fields that are not listed here are stored too. */
         WorkflowDraft: {
-            /** @description Its id; one is made where there is none. */
+            /** @description Workflow ID. Generated if omitted. */
             id?: string | null;
-            /** @description For people. */
+            /** @description Display name. */
             name?: string | null;
             /**
-             * @description Whether a new one is to run at once. Later, start and stop say so.
+             * @description Whether to start a new workflow immediately. For an existing workflow, use the start and
+             *     stop operations.
              * @default false
              */
             active?: boolean;
-            /** @description The nodes of the graph. */
+            /** @description The steps of the workflow graph. */
             nodes: {
                 [key: string]: unknown;
             }[];
             /**
-             * @description The edges of the graph.
+             * @description The edges of the workflow graph.
              * @default []
              */
             edges?: {
                 [key: string]: unknown;
             }[];
-            /** @description What lists find it by: an array of texts. */
+            /** @description Tags for filtering lists, as an array of strings. */
             tags?: unknown;
-            /** @description What people have written beside the graph: an array of objects with `id`, `text` and `position`. */
+            /** @description Annotations on the graph, as an array of objects with `id`, `text` and `position`. */
             notes?: unknown;
-            /** @description The worker that it is bound to. */
+            /** @description The worker that the workflow is pinned to. */
             worker_id?: string | null;
-            /** @description The sink of dead letters. */
+            /** @description The sink that receives dead letters. */
             dead_letter_sink_id?: string | null;
         };
-        /** @description A graph, and a message for it. */
+        /** @description A request to trace a message through a workflow. */
         TraceRequest: {
-            /** @description The workflow, saved or not; only its `nodes` and `edges` are looked at. */
+            /** @description The workflow, which does not have to be saved. Only its `nodes` and `edges` are used. */
             workflow: {
                 [key: string]: unknown;
             };
-            /** @description The message. */
+            /** @description The message to trace. */
             message: components["schemas"]["Sample"];
         };
-        /** @description A message that somebody makes up, or has seen somewhere. */
+        /** @description A sample message supplied by the user. */
         Sample: {
-            /** @description The payload as it would come. */
+            /** @description The payload, as the source would produce it. */
             payload: string;
-            /** @description How the payload stands here; absent where it is text. */
+            /** @description The encoding of `payload`. Omit for plain text. */
             encoding?: components["schemas"]["Encoding"] | null;
-            /** @description Its id; `sample` unless told otherwise. */
+            /** @description Message ID. Defaults to `sample`. */
             id?: string | null;
-            /** @description The key by which order is kept. */
+            /** @description The ordering key. */
             key?: string | null;
-            /** @description What happened; `event` unless told otherwise. */
+            /** @description The operation that the message represents. Defaults to `event`. */
             operation?: components["schemas"]["Operation"] | null;
-            /** @description The database that it would come from. */
+            /** @description The source database. */
             database?: string | null;
-            /** @description The schema in the database. */
+            /** @description The database schema. */
             schema?: string | null;
             /** @description The table, collection, topic or path. */
             table?: string | null;
-            /** @description Texts beside the payload. */
+            /** @description Key-value metadata that accompanies the payload. */
             metadata?: {
                 [key: string]: string;
             };
         };
-        /** @description A bundle: a workflow with the sources and sinks that it names. */
+        /** @description A bundle: a workflow together with the sources and sinks that it uses. */
         BundleDraft: {
             /** @description The workflow. */
             workflow: components["schemas"]["WorkflowDraft"];
-            /** @description Its sources, with their ids. */
+            /** @description The workflow's sources, each with its ID. */
             sources?: components["schemas"]["ConnectionDraft"][];
-            /** @description Its sinks, with their ids. */
+            /** @description The workflow's sinks, each with its ID. */
             sinks?: components["schemas"]["ConnectionDraft"][];
             /**
-             * @description Schemas that the workflow names, each with its `name` and, where the workflow says one, its `version`.
+             * @description The schemas that the workflow uses, each with its `name`, and its `version` if the workflow
+             *     pins one.
              * @default []
              */
             schemas?: {
                 [key: string]: unknown;
             }[];
         };
-        /** @description Which tables are to be copied once more. */
+        /** @description A request to re-snapshot tables. */
         SnapshotRequest: {
             /**
-             * @description The tables, as `schema.table`; none stands for all of the source.
+             * @description The tables, as `schema.table`. If empty, all of the source's tables are included.
              * @default []
              */
             tables?: string[];
         };
-        /** @description Up to where a sink skips what waits for it. */
+        /** @description A request to skip a sink's backlog. */
         Skip: {
             /**
              * Format: uint64
-             * @description The first number that it gets: the workflow's `next`, as it was when somebody decided.
+             * @description The first sequence number to deliver. Use the workflow's `next` at the time of the decision
+             *     to skip.
              */
             until: number;
         };
-        /** @description Messages that are to be sent once more. */
+        /** @description A request to resend buffered messages. */
         SendAgain: {
             /**
              * Format: uint64
-             * @description The first number.
+             * @description First sequence number, inclusive.
              */
             from: number;
             /**
              * Format: uint64
-             * @description The number behind the last.
+             * @description End sequence number, exclusive.
              */
             until: number;
-            /** @description Only those in whose id, key or payload this stands. */
+            /** @description Only messages whose ID, key or payload contains this string. */
             contains?: string | null;
-            /** @description The workflow's sinks that get them; all of them where none is named. */
+            /** @description The sinks to resend to. Defaults to all of the workflow's sinks. */
             sinks?: string[];
         };
-        /** @description A replay of one dead letter. */
+        /** @description A request to replay one dead letter. */
         Replay: {
-            /** @description What the message says from now on; without, what it said. All else of it stays. */
+            /** @description Replacement payload. If omitted, the original is used. The rest of the message is unchanged. */
             message?: components["schemas"]["Payload"] | null;
         };
-        /** @description A job to be begun. */
+        /** @description A request to start a job. */
         JobDraft: {
-            /** @description What is to be done. */
+            /** @description The action to apply. */
             action: components["schemas"]["JobAction"];
-            /** @description With which. */
+            /** @description The dead letters to apply it to. */
             which: components["schemas"]["Selection"];
             /**
-             * @description Of these only those in whose id, key or payload this stands.
+             * @description Restricts the selection to dead letters whose ID, key or payload contains this string.
              * @default null
              */
             contains?: string | null;
             /**
-             * @description A program in the language of mappings that corrects the payload of each before it is replayed. One that it fails on stays as it is.
+             * @description A VRL program that corrects each payload before it is replayed. If the program fails, the
+             *     dead letter is left unchanged.
              * @default null
              */
             correct?: string | null;
             /**
              * Format: uint32
-             * @description So many a second at most; without, as fast as the nodes can.
+             * @description Maximum number of dead letters per second. Unlimited if omitted.
              * @default null
              */
             rate_per_second?: number | null;
             /**
-             * @description Whether they are only counted.
+             * @description Whether to only count the matching dead letters.
              * @default false
              */
             dry_run?: boolean;
         };
-        /** @description A draft to be kept. */
+        /** @description A request to save a draft. */
         DraftBody: {
             /**
              * Format: uint64
-             * @description The workflow's version that it began with.
+             * @description The workflow version that the draft is based on.
              * @default null
              */
             base_version?: number | null;
-            /** @description What it says: anything, as far as the editor has come. Secrets of its `sources` and `sinks` are sealed. */
+            /**
+             * @description The draft's content, which may be incomplete or invalid. Secrets in its `sources` and
+             *     `sinks` are stored encrypted.
+             */
             document: {
                 [key: string]: unknown;
             };
         };
-        /** @description A worker that says what it is. */
+        /** @description A request to register a worker. */
         WorkerDraft: {
-            /** @description Its id, `--worker-guid`. */
+            /** @description Worker ID, as set by `--worker-guid`. */
             id: string;
-            /** @description For people; its id unless told otherwise. */
+            /** @description Display name. Defaults to the ID. */
             name?: string | null;
-            /** @description Where it runs. */
+            /** @description The host that the worker runs on. */
             host?: string | null;
             /**
              * Format: uint16
-             * @description Where it answers probes.
+             * @description The port on which the worker serves probes.
              */
             port?: number | null;
-            /** @description For people. */
+            /** @description Human-readable description. */
             description?: string | null;
         };
-        /** @description A stream to be declared lost, by name. */
+        /** @description A request to declare a stream lost. */
         Loss: {
-            /** @description Its workflow. */
+            /** @description Workflow ID. */
             workflow: string;
-            /** @description Its name. */
+            /** @description Stream name. */
             stream: string;
-            /** @description Why. */
+            /** @description The reason, which is recorded in the audit log. */
             reason: string;
         };
-        /** @description How much of the journal is let go of. */
+        /** @description A request to delete old audit log entries. */
         Trim: {
             /**
              * Format: uint64
-             * @description The first number that stays.
+             * @description The first sequence number to keep.
              */
             first: number;
         };
-        /** @description A setting to be written. */
+        /** @description A request to save a setting. */
         SettingDraft: {
-            /** @description Its value. */
+            /** @description The new value. */
             value: unknown;
         };
-        /** @description How long nobody is to be told of an alert. */
+        /** @description A request to silence an alert. */
         Silence: {
-            /** @description Such as `4h`; a year at most. */
+            /** @description How long to silence the alert, such as `4h`. At most one year. */
             for: string;
         };
         /** @description A database configuration to test or save. */
@@ -3951,7 +4008,8 @@ export interface components {
             /** @description `raft`, `sqlite`, `postgres` or `mysql`. */
             type: string;
             /**
-             * @description As for `--db-conn`. A masked password stands for the stored one only if the rest of the string is unchanged.
+             * @description The connection string, as for `--db-conn`. A masked password is replaced with the stored one
+             *     only if the rest of the string is unchanged.
              * @default
              */
             conn?: string;
@@ -3974,7 +4032,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -4034,7 +4092,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     [name: string]: unknown;
@@ -4166,7 +4224,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -4280,7 +4338,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -4288,7 +4346,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -4364,7 +4422,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -4372,7 +4430,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -4453,7 +4511,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -4522,7 +4580,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -4534,7 +4592,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -4678,7 +4736,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -4747,7 +4805,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -4758,7 +4816,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -4852,7 +4910,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -4863,7 +4921,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -4962,7 +5020,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             302: {
                 headers: {
                     [name: string]: unknown;
@@ -5025,7 +5083,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             302: {
                 headers: {
                     [name: string]: unknown;
@@ -5079,7 +5137,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -5148,7 +5206,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -5160,7 +5218,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -5301,7 +5359,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -5313,7 +5371,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     [name: string]: unknown;
@@ -5454,7 +5512,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -5466,7 +5524,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -5587,7 +5645,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -5597,7 +5655,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -5687,7 +5745,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -5756,7 +5814,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -5766,7 +5824,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -5856,7 +5914,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -5925,7 +5983,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -5937,7 +5995,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     [name: string]: unknown;
@@ -6060,7 +6118,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -6070,7 +6128,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -6154,11 +6212,11 @@ export interface operations {
     listUsers: {
         parameters: {
             query?: {
-                /** @description Which page; the first is 1 */
+                /** @description Page number, starting at 1 */
                 page?: number;
-                /** @description Objects of a page; 50 unless told otherwise */
+                /** @description Page size. Defaults to 50 */
                 limit?: number;
-                /** @description Only those whose id or name holds this */
+                /** @description Only objects whose ID or name contains this string */
                 search?: string;
             };
             header?: never;
@@ -6167,7 +6225,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -6236,7 +6294,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -6248,7 +6306,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -6388,7 +6446,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -6467,9 +6525,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -6483,7 +6541,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -6634,9 +6692,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -6646,7 +6704,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -6758,7 +6816,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -6772,7 +6830,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -6901,17 +6959,17 @@ export interface operations {
     listSources: {
         parameters: {
             query?: {
-                /** @description Which page; the first is 1 */
+                /** @description Page number, starting at 1 */
                 page?: number;
-                /** @description Objects of a page; 50 unless told otherwise */
+                /** @description Page size. Defaults to 50 */
                 limit?: number;
-                /** @description Only those whose id or name holds this */
+                /** @description Only objects whose ID or name contains this string */
                 search?: string;
-                /** @description Only those that bear this tag */
+                /** @description Only objects with this tag */
                 tag?: string;
-                /** @description Only those that the caller has marked, or only the others */
+                /** @description Only the caller's favorites (`true`), or only other objects (`false`) */
                 favourite?: boolean;
-                /** @description Only those of this type */
+                /** @description Only connectors of this type */
                 type?: string;
             };
             header?: never;
@@ -6920,7 +6978,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -6989,7 +7047,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -7001,7 +7059,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -7134,7 +7192,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -7146,7 +7204,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -7267,7 +7325,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -7346,9 +7404,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -7362,7 +7420,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -7504,9 +7562,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -7516,7 +7574,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -7628,7 +7686,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -7638,7 +7696,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -7732,7 +7790,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -7819,7 +7877,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -7833,7 +7891,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -7972,7 +8030,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -8049,17 +8107,17 @@ export interface operations {
     listSinks: {
         parameters: {
             query?: {
-                /** @description Which page; the first is 1 */
+                /** @description Page number, starting at 1 */
                 page?: number;
-                /** @description Objects of a page; 50 unless told otherwise */
+                /** @description Page size. Defaults to 50 */
                 limit?: number;
-                /** @description Only those whose id or name holds this */
+                /** @description Only objects whose ID or name contains this string */
                 search?: string;
-                /** @description Only those that bear this tag */
+                /** @description Only objects with this tag */
                 tag?: string;
-                /** @description Only those that the caller has marked, or only the others */
+                /** @description Only the caller's favorites (`true`), or only other objects (`false`) */
                 favourite?: boolean;
-                /** @description Only those of this type */
+                /** @description Only connectors of this type */
                 type?: string;
             };
             header?: never;
@@ -8068,7 +8126,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -8137,7 +8195,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -8149,7 +8207,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -8282,7 +8340,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -8294,7 +8352,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -8415,7 +8473,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -8494,9 +8552,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -8510,7 +8568,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -8652,9 +8710,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -8664,7 +8722,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -8776,7 +8834,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -8786,7 +8844,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -8880,7 +8938,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -8957,11 +9015,11 @@ export interface operations {
     listSchemas: {
         parameters: {
             query?: {
-                /** @description Which page; the first is 1 */
+                /** @description Page number, starting at 1 */
                 page?: number;
-                /** @description Objects of a page; 50 unless told otherwise */
+                /** @description Page size. Defaults to 50 */
                 limit?: number;
-                /** @description Only those whose id or name holds this */
+                /** @description Only objects whose ID or name contains this string */
                 search?: string;
             };
             header?: never;
@@ -8970,7 +9028,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -9039,7 +9097,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -9051,7 +9109,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -9184,7 +9242,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -9196,7 +9254,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -9326,7 +9384,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -9405,9 +9463,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -9421,7 +9479,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -9572,9 +9630,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -9584,7 +9642,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -9703,7 +9761,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -9788,7 +9846,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -9874,7 +9932,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -9959,7 +10017,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -10042,7 +10100,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -10110,7 +10168,7 @@ export interface operations {
     getOverview: {
         parameters: {
             query?: {
-                /** @description Only what sources and sinks are called, and no workflow */
+                /** @description Whether to return only the names of sources and sinks, without workflows */
                 names?: boolean;
             };
             header?: never;
@@ -10119,7 +10177,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -10187,17 +10245,17 @@ export interface operations {
     listWorkflows: {
         parameters: {
             query?: {
-                /** @description Which page; the first is 1 */
+                /** @description Page number, starting at 1 */
                 page?: number;
-                /** @description Objects of a page; 50 unless told otherwise */
+                /** @description Page size. Defaults to 50 */
                 limit?: number;
-                /** @description Only those whose id or name holds this */
+                /** @description Only objects whose ID or name contains this string */
                 search?: string;
-                /** @description Only those that bear this tag */
+                /** @description Only objects with this tag */
                 tag?: string;
-                /** @description Only those that the caller has marked, or only the others */
+                /** @description Only the caller's favorites (`true`), or only other objects (`false`) */
                 favourite?: boolean;
-                /** @description Only those that are to run, or only those that are stopped */
+                /** @description Only enabled workflows (`true`), or only stopped ones (`false`) */
                 active?: boolean;
             };
             header?: never;
@@ -10206,7 +10264,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -10274,11 +10332,11 @@ export interface operations {
     createWorkflow: {
         parameters: {
             query?: {
-                /** @description Why, for the list of versions */
+                /** @description A description of the change, shown in the version history */
                 message?: string;
             };
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -10290,7 +10348,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -10423,7 +10481,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -10435,7 +10493,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -10549,7 +10607,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -10561,7 +10619,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -10674,11 +10732,11 @@ export interface operations {
     importBundle: {
         parameters: {
             query?: {
-                /** @description Whether what exists is replaced */
+                /** @description Whether to replace existing objects */
                 replace?: boolean;
             };
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -10690,7 +10748,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -10830,7 +10888,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -10908,13 +10966,13 @@ export interface operations {
     updateWorkflow: {
         parameters: {
             query?: {
-                /** @description Why, for the list of versions */
+                /** @description A description of the change, shown in the version history */
                 message?: string;
             };
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -10928,7 +10986,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -11078,13 +11136,13 @@ export interface operations {
     deleteWorkflow: {
         parameters: {
             query?: {
-                /** @description Whether messages that wait are given up */
+                /** @description Whether to discard undelivered messages */
                 discard?: boolean;
             };
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -11094,7 +11152,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -11213,7 +11271,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -11299,7 +11357,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -11377,9 +11435,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -11390,7 +11448,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -11521,7 +11579,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -11599,7 +11657,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -11609,7 +11667,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -11714,11 +11772,11 @@ export interface operations {
     stopWorkflow: {
         parameters: {
             query?: {
-                /** @description Whether it first delivers everything that waits, however long that takes; it takes nothing more in meanwhile, and a start lets it go on */
+                /** @description Whether to deliver the whole backlog first, however long that takes. No new messages are accepted meanwhile, and starting the workflow cancels the drain */
                 drain?: boolean;
             };
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -11728,7 +11786,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -11823,7 +11881,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -11908,7 +11966,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -12004,7 +12062,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -12018,7 +12076,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -12147,9 +12205,9 @@ export interface operations {
     tapEdge: {
         parameters: {
             query: {
-                /** @description Id of the edge */
+                /** @description Edge ID */
                 edge: string;
-                /** @description Only messages in whose id, key or payload this stands, upper and lower case told apart */
+                /** @description Only messages whose ID, key or payload contains this string (case-sensitive) */
                 contains?: string;
             };
             header?: never;
@@ -12265,7 +12323,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -12276,7 +12334,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -12370,7 +12428,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -12381,7 +12439,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -12475,7 +12533,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -12486,7 +12544,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -12589,7 +12647,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -12604,7 +12662,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -12733,17 +12791,17 @@ export interface operations {
     listMessages: {
         parameters: {
             query?: {
-                /** @description Only messages in whose id, key or payload this stands, upper and lower case told apart */
+                /** @description Only messages whose ID, key or payload contains this string (case-sensitive) */
                 contains?: string;
-                /** @description Only those of this node */
+                /** @description Only messages on this node */
                 node?: string;
-                /** @description Only lower numbers; with `node` the next page */
+                /** @description Only lower sequence numbers. Use with `node` to fetch the next page */
                 before?: number;
-                /** @description Only from this time on, in milliseconds since 1970 */
+                /** @description Start of the range, in milliseconds since the Unix epoch */
                 from_ms?: number;
-                /** @description Until when, in milliseconds since 1970; now unless told otherwise */
+                /** @description End of the range, in milliseconds since the Unix epoch. Defaults to now */
                 until_ms?: number;
-                /** @description So many of each node at most; 50 unless told otherwise */
+                /** @description Maximum number of results per node. Defaults to 50 */
                 limit?: number;
             };
             header?: never;
@@ -12754,7 +12812,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -12859,7 +12917,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -12955,7 +13013,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -12969,7 +13027,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13100,27 +13158,27 @@ export interface operations {
     listDeadLetters: {
         parameters: {
             query?: {
-                /** @description Only those of this node */
+                /** @description Only dead letters stored on this node */
                 node?: string;
-                /** @description Only those that this sink did not get */
+                /** @description Only dead letters that were not delivered to this sink */
                 sink?: string;
-                /** @description Only those of this kind of failure */
+                /** @description Only dead letters with this error kind */
                 kind?: string;
-                /** @description Only those of the message with this id */
+                /** @description Only dead letters for this message ID */
                 message?: string;
-                /** @description Only those that failed at this sink or node */
+                /** @description Only dead letters that failed at this sink or step */
                 origin?: string;
-                /** @description Only those that failed for this reason, as a group says it */
+                /** @description Only dead letters with this normalized reason, as reported by a group */
                 reason?: string;
-                /** @description Only those in whose id, key or payload this stands; it needs the role Editor */
+                /** @description Only dead letters whose ID, key or payload contains this string. Requires the Editor role */
                 contains?: string;
-                /** @description Whether `content` has the beginning of each payload; for those with the role Editor */
+                /** @description Whether to include the start of each payload in `content`. Requires the Editor role */
                 preview?: boolean;
-                /** @description Whether replayed and discarded ones are listed too */
+                /** @description Whether to include replayed and discarded dead letters */
                 closed?: boolean;
-                /** @description Only numbers from this on */
+                /** @description Lowest sequence number to return */
                 from?: number;
-                /** @description So many of each node at most; 50 unless told otherwise */
+                /** @description Maximum number of results per node. Defaults to 50 */
                 limit?: number;
             };
             header?: never;
@@ -13131,7 +13189,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13236,7 +13294,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13332,7 +13390,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -13346,7 +13404,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13478,7 +13536,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -13492,7 +13550,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13631,7 +13689,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13732,7 +13790,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -13819,7 +13877,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -13835,7 +13893,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -13965,7 +14023,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -13979,7 +14037,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             202: {
                 headers: {
                     [name: string]: unknown;
@@ -14110,7 +14168,7 @@ export interface operations {
     listJobs: {
         parameters: {
             query?: {
-                /** @description Only of this workflow */
+                /** @description Only results for this workflow */
                 workflow?: string;
             };
             header?: never;
@@ -14119,7 +14177,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14195,7 +14253,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14273,7 +14331,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -14283,7 +14341,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14393,7 +14451,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14469,7 +14527,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14547,7 +14605,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -14561,7 +14619,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14693,7 +14751,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -14703,7 +14761,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -14795,7 +14853,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14878,7 +14936,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -14947,7 +15005,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -14959,7 +15017,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             201: {
                 headers: {
                     ETag?: string;
@@ -15090,7 +15148,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -15169,9 +15227,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -15181,7 +15239,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -15284,7 +15342,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -15294,7 +15352,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -15382,7 +15440,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -15392,7 +15450,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -15485,7 +15543,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -15581,7 +15639,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -15591,7 +15649,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -15694,7 +15752,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -15704,7 +15762,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -15812,7 +15870,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -15908,7 +15966,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -15920,7 +15978,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -16055,7 +16113,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -16132,7 +16190,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -16209,21 +16267,21 @@ export interface operations {
     listAudit: {
         parameters: {
             query?: {
-                /** @description Only lower numbers: `next` of the page before */
+                /** @description Only lower sequence numbers. Use `next` from the previous page */
                 before?: number;
-                /** @description Entries of a page; 100 unless told otherwise */
+                /** @description Page size. Defaults to 100 */
                 limit?: number;
-                /** @description Not before this, in milliseconds since 1970 */
+                /** @description Only entries at or after this time, in milliseconds since the Unix epoch */
                 from_ms?: number;
-                /** @description Before this, in milliseconds since 1970 */
+                /** @description Only entries before this time, in milliseconds since the Unix epoch */
                 until_ms?: number;
-                /** @description Only of this person */
+                /** @description Only entries for this user */
                 user?: string;
-                /** @description Only of this action */
+                /** @description Only entries with this action */
                 action?: string;
-                /** @description Only done to this kind of thing */
+                /** @description Only entries for this kind of object */
                 entity_kind?: string;
-                /** @description Only done to this thing */
+                /** @description Only entries for the object with this ID */
                 entity_id?: string;
             };
             header?: never;
@@ -16232,7 +16290,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -16301,7 +16359,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -16313,7 +16371,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -16432,7 +16490,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -16508,7 +16566,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -16587,9 +16645,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -16603,7 +16661,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     ETag?: string;
@@ -16745,9 +16803,9 @@ export interface operations {
         parameters: {
             query?: never;
             header: {
-                /** @description The `ETag` of what the change is based on */
+                /** @description The `ETag` of the version that the change is based on */
                 "If-Match": string;
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -16757,7 +16815,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             204: {
                 headers: {
                     [name: string]: unknown;
@@ -16860,7 +16918,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -16868,7 +16926,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -16951,7 +17009,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17025,7 +17083,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17094,7 +17152,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -17108,7 +17166,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17231,7 +17289,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -17241,7 +17299,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17333,7 +17391,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17401,15 +17459,15 @@ export interface operations {
     discover: {
         parameters: {
             query?: {
-                /** @description Dataset that messages are shown of, as `schema.name` */
+                /** @description The dataset to sample, as `schema.name` */
                 sample?: string;
-                /** @description Most messages of the sample, by default 5 */
+                /** @description Maximum number of sample messages. Defaults to 5 */
                 messages?: number;
-                /** @description Whether datasets come without their columns, and with `sample` the named one alone, with them */
+                /** @description Whether to omit column details. With `sample`, returns only that dataset, including its columns */
                 brief?: boolean;
             };
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path: {
@@ -17423,7 +17481,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17551,7 +17609,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17620,7 +17678,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -17632,7 +17690,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17755,7 +17813,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Needed with a session: the `csrf_token` of `GET /api/me` */
+                /** @description Required with a session: the `csrf_token` from `GET /api/me` */
                 "X-CSRF-Token"?: string;
             };
             path?: never;
@@ -17767,7 +17825,7 @@ export interface operations {
             };
         };
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17895,7 +17953,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -17963,17 +18021,17 @@ export interface operations {
     listLogs: {
         parameters: {
             query?: {
-                /** @description The least level: `debug`, `info`, `warn`, `error` */
+                /** @description Minimum level: `debug`, `info`, `warn` or `error` */
                 level?: string;
-                /** @description Only of this workflow */
+                /** @description Only results for this workflow */
                 workflow?: string;
-                /** @description Only numbers from this on */
+                /** @description Lowest sequence number to return */
                 from?: number;
-                /** @description So many at most, the latest; 200 unless told otherwise */
+                /** @description Maximum number of lines; the most recent are returned. Defaults to 200 */
                 limit?: number;
-                /** @description Only from this time on, in milliseconds since 1970 */
+                /** @description Only lines at or after this time, in milliseconds since the Unix epoch */
                 from_ms?: number;
-                /** @description Only before this time */
+                /** @description Only lines before this time, in milliseconds since the Unix epoch */
                 until_ms?: number;
             };
             header?: never;
@@ -17982,7 +18040,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -18050,11 +18108,11 @@ export interface operations {
     streamEvents: {
         parameters: {
             query?: {
-                /** @description The least level: `debug`, `info`, `warn`, `error` */
+                /** @description Minimum level: `debug`, `info`, `warn` or `error` */
                 level?: string;
-                /** @description Only of this workflow */
+                /** @description Only results for this workflow */
                 workflow?: string;
-                /** @description Whether lines of the log are sent too */
+                /** @description Whether to include log lines */
                 logs?: boolean;
             };
             header?: never;
@@ -18140,17 +18198,17 @@ export interface operations {
     getHistory: {
         parameters: {
             query?: {
-                /** @description Only of this workflow */
+                /** @description Only results for this workflow */
                 workflow?: string;
-                /** @description Only of this source */
+                /** @description Only metrics for this source */
                 source?: string;
-                /** @description Only of this sink */
+                /** @description Only metrics for this sink */
                 sink?: string;
-                /** @description Only of this node */
+                /** @description Only metrics for this node */
                 node?: string;
-                /** @description From when, in milliseconds since 1970; twelve hours before the end unless told otherwise */
+                /** @description Start of the range, in milliseconds since the Unix epoch. Defaults to 12 hours before the end */
                 from_ms?: number;
-                /** @description Until when, in milliseconds since 1970; now unless told otherwise */
+                /** @description End of the range, in milliseconds since the Unix epoch. Defaults to now */
                 until_ms?: number;
             };
             header?: never;
@@ -18159,7 +18217,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -18254,13 +18312,13 @@ export interface operations {
     getTimeline: {
         parameters: {
             query?: {
-                /** @description Only of this workflow */
+                /** @description Only results for this workflow */
                 workflow?: string;
-                /** @description From when, in milliseconds since 1970; twelve hours before the end unless told otherwise */
+                /** @description Start of the range, in milliseconds since the Unix epoch. Defaults to 12 hours before the end */
                 from_ms?: number;
-                /** @description Until when, in milliseconds since 1970; now unless told otherwise */
+                /** @description End of the range, in milliseconds since the Unix epoch. Defaults to now */
                 until_ms?: number;
-                /** @description So many at most, the newest; 200 unless told otherwise */
+                /** @description Maximum number of events; the newest are returned. Defaults to 200 */
                 limit?: number;
             };
             header?: never;
@@ -18269,7 +18327,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -18370,7 +18428,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -18426,7 +18484,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Done */
+            /** @description Success */
             200: {
                 headers: {
                     [name: string]: unknown;
@@ -18478,9 +18536,9 @@ export interface operations {
             query: {
                 /** @description Name of the stream */
                 stream: string;
-                /** @description The stream's token, where it has one; `Authorization: Bearer` does as well */
+                /** @description The stream's token, if it requires one. May be sent as `Authorization: Bearer` instead */
                 token?: string;
-                /** @description Id of the last event that the reader has; the header `Last-Event-ID` goes before it */
+                /** @description ID of the last event received. The `Last-Event-ID` header takes precedence */
                 last_event_id?: string;
             };
             header?: never;
@@ -18489,7 +18547,7 @@ export interface operations {
         };
         requestBody?: never;
         responses: {
-            /** @description Server-sent events: a message each, `binary` where it is no text, `gap` where some are missing */
+            /** @description Server-sent events: one per message, `binary` for non-text messages, and `gap` if messages were missed */
             200: {
                 headers: {
                     [name: string]: unknown;
