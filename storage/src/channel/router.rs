@@ -202,7 +202,7 @@ mod tests {
         let refused = send(&router, 8, RpcTopic::Push).await.unwrap_err();
         assert_eq!(refused, "a stranger");
         let refused = send(&router, 7, RpcTopic::Question).await.unwrap_err();
-        assert_eq!(refused, "nothing answers `Question` here");
+        assert_eq!(refused, "this node has no handler for `Question`");
         router.clear();
         send(&router, 7, RpcTopic::Submit).await.unwrap_err();
     }

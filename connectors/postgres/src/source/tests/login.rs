@@ -129,7 +129,7 @@ async fn required_channel_binding_fails_before_the_password_is_sent() {
 
 #[test]
 fn check_rejects_only_settings_that_cannot_connect() {
-    let entry = hermod_sdk::SourceEntry::of::<crate::PostgresCdcSource>();
+    let entry = hermod_sdk::SourceEntry::of::<crate::source::PostgresCdcSource>();
     let url = "postgres://u:hunter2@h/d";
     for (mut config, expected) in [
         (
