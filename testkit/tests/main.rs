@@ -210,10 +210,17 @@ fn killed_mosquitto_recovers_persisted_messages_and_cleans_up() {
     assert!(std::net::TcpStream::connect(("127.0.0.1", mosquitto.port())).is_err());
     mosquitto.launch();
     assert_eq!(mosquitto.listen(&listener, "end"), ["1", "2"]);
-    mosquitto.publish(&["-t", "t", "-q", "1"], "3\nend");
+    mosquitto.publish(&["-t", "t", "-q", "1"], "3\nstop");
     mosquitto.end();
     mosquitto.launch();
-    assert_eq!(mosquitto.listen(&listener, "end"), ["3"]);
+    // The first listener may have exited before its last acknowledgments reached the broker, and
+    // QoS 1 delivers those messages again.
+    let received = mosquitto.listen(&listener, "stop");
+    let published = ["1", "2", "end", "3"].map(str::to_owned);
+    assert!(
+        !received.is_empty() && published.ends_with(&received),
+        "{received:?}"
+    );
     drop(mosquitto);
     assert!(!directory.exists());
 }
