@@ -65,7 +65,7 @@ impl Alert {
     }
 
     /// Returns whether the alert is still firing.
-    pub fn lasts(&self) -> bool {
+    pub fn is_firing(&self) -> bool {
         self.solved_ms.is_none()
     }
 
@@ -75,7 +75,7 @@ impl Alert {
     }
 
     /// Returns whether the subject is a workflow rather than a node.
-    pub fn is_of_workflow(&self) -> bool {
+    pub fn is_workflow_alert(&self) -> bool {
         !matches!(
             self.kind,
             AlertKind::Disk | AlertKind::Quota | AlertKind::NodeGone | AlertKind::Certificate

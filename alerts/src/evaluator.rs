@@ -40,7 +40,7 @@ pub struct AlertUpdate {
 impl AlertEvaluator {
     /// Evaluates `rules` against a snapshot and compares the result with the stored alerts, which
     /// are keyed by ID.
-    pub fn look(
+    pub fn update(
         &mut self,
         alerts: &BTreeMap<String, Alert>,
         snapshot: &PlatformSnapshot,

@@ -171,7 +171,7 @@ impl AlertNotification {
     }
 
     /// Records the outcome of a delivery attempt.
-    pub fn tried(
+    pub fn record_attempt(
         &mut self,
         channel: NotificationChannel,
         now_ms: u64,

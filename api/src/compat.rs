@@ -2,6 +2,8 @@
 //! public items, hidden from the documentation, and the constructors that take a [`Platform`]. New
 //! code does not use this module. Whatever is exported from `platform` is in `platform::compat`.
 
+mod methods;
+
 use std::sync::Arc;
 
 use hermod_storage::registry::MetadataRegistry;

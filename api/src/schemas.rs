@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use hermod_schemas::{CompatibilityLevel, InvalidSchemaError, Schema, SchemaDefinition};
 use hermod_storage::{
-    Kind, ObjectPrecondition, ReadConsistency, Revision,
+    ObjectKind, ObjectPrecondition, ReadConsistency, Revision,
     registry::{self, AuditAction, MetadataRegistry, RegistryEntity},
 };
 use serde::Deserialize;
@@ -103,7 +103,7 @@ pub async fn register_schema(
     audit: &AuditAction,
 ) -> Result<SchemaRegistration, SchemaError> {
     for _ in 0..MAX_ATTEMPTS {
-        let existing = registry.latest(Kind::Schema, &new.name).await?;
+        let existing = registry.latest(ObjectKind::Schema, &new.name).await?;
         let (settings, is_latest) = check(registry, existing.as_ref(), new).await?;
         let is_same = existing.as_ref().is_some_and(|existing| {
             let is_unchanged = |key: &&str| existing.document.get(*key) == settings.get(*key);
@@ -139,7 +139,7 @@ pub async fn register_schema(
             }
         }
     }
-    let key = hermod_storage::ObjectKey::new(Kind::Schema, &*new.name);
+    let key = hermod_storage::ObjectKey::new(ObjectKind::Schema, &*new.name);
     Err(registry::RegistryError::Contended(key).into())
 }
 
@@ -148,7 +148,7 @@ pub async fn register_schema(
 /// # Errors
 /// Same as [`register_schema`].
 pub async fn check_schema(registry: &MetadataRegistry, new: &NewSchema) -> Result<(), SchemaError> {
-    let existing = registry.latest(Kind::Schema, &new.name).await?;
+    let existing = registry.latest(ObjectKind::Schema, &new.name).await?;
     check(registry, existing.as_ref(), new).await.map(drop)
 }
 

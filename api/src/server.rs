@@ -99,7 +99,7 @@ impl<N: Node> Server<N> {
     ///
     /// # Errors
     /// Returns [`BindError`] if any address cannot be bound.
-    pub async fn with_entrances(
+    pub async fn with_listeners(
         options: Options,
         limits: ServerLimits,
         listener_options: ListenerOptions,

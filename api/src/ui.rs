@@ -45,7 +45,7 @@ pub enum Ui {
 
 impl Ui {
     /// Returns whether the UI files are available.
-    pub fn is_there(&self) -> bool {
+    pub fn is_built(&self) -> bool {
         match self {
             Self::BuiltIn => FILES.iter().any(|file| file.path == INDEX_PAGE),
             Self::Directory(directory) => directory.join(INDEX_PAGE).is_file(),

@@ -131,7 +131,7 @@ impl DeadLetter {
     }
 
     /// Returns whether the message ID, key or payload contains `text`.
-    pub fn holds(&self, text: &str) -> bool {
+    pub fn contains(&self, text: &str) -> bool {
         let message = &self.message;
         let key = message.key.as_deref().unwrap_or_default();
         let payload = message.payload.bytes();

@@ -136,7 +136,7 @@ impl HistoryEvent {
 
     /// Sets the reason.
     #[must_use]
-    pub fn because(mut self, text: impl Into<String>) -> Self {
+    pub fn with_reason(mut self, text: impl Into<String>) -> Self {
         self.text = text.into();
         self
     }

@@ -140,12 +140,12 @@ impl HistoryRecorder {
     }
 
     /// Returns whether any event is ongoing.
-    pub fn waits_for_an_end(&self) -> bool {
+    pub fn has_open_events(&self) -> bool {
         !self.ongoing.is_empty()
     }
 
     /// Records an instantaneous event.
-    pub fn happened(&mut self, mut event: HistoryEvent) {
+    pub fn record_event(&mut self, mut event: HistoryEvent) {
         self.node.clone_into(&mut event.node);
         self.pending.events.push(event);
     }
@@ -165,7 +165,7 @@ impl HistoryRecorder {
 
     /// Records a snapshot of the running workflows, the failing workflows with their errors, and
     /// the free and total disk space.
-    pub fn look(
+    pub fn observe(
         &mut self,
         now_ms: u64,
         snapshots: &[WorkflowCounterSample],
@@ -302,12 +302,12 @@ impl HistoryRecorder {
     }
 
     /// Takes the metrics and events recorded since the last call.
-    pub fn news(&mut self) -> HistoryBatch {
+    pub fn take_updates(&mut self) -> HistoryBatch {
         std::mem::take(&mut self.pending)
     }
 
     /// Requeues a batch that could not be stored.
-    pub fn take_back(&mut self, batch: HistoryBatch) {
+    pub fn restore_updates(&mut self, batch: HistoryBatch) {
         let later = std::mem::replace(&mut self.pending, batch);
         for ((subject, at_ms), metrics) in later.figures {
             self.add(subject, at_ms, &metrics);

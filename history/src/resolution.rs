@@ -37,7 +37,7 @@ impl MetricResolution {
     }
 
     /// Returns the retention period in seconds when the size limit is not reached.
-    pub const fn kept_seconds(self) -> u64 {
+    pub const fn retention_seconds(self) -> u64 {
         match self {
             Self::TenSeconds => 3_600,
             Self::Minute => 12 * 3_600,

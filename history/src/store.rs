@@ -76,7 +76,7 @@ impl HistoryStore {
     }
 
     /// Atomically stores a batch of metrics and events, along with a heartbeat.
-    pub async fn keep(&self, now_ms: u64, batch: &HistoryBatch) -> Result<(), HistoryStoreError> {
+    pub async fn store(&self, now_ms: u64, batch: &HistoryBatch) -> Result<(), HistoryStoreError> {
         let result = self.write_batch(now_ms, batch).await;
         if result.is_err() {
             // The IDs assigned to new subjects were rolled back.
@@ -147,7 +147,7 @@ impl HistoryStore {
     }
 
     /// Downsamples finer metrics into the coarser resolutions.
-    pub async fn coarsen(&self) -> Result<(), HistoryStoreError> {
+    pub async fn downsample(&self) -> Result<(), HistoryStoreError> {
         for pair in MetricResolution::ALL.windows(2) {
             if let [fine, coarse] = pair {
                 self.with_path(rows::downsample(&self.pool, *fine, *coarse).await)?;
@@ -157,7 +157,7 @@ impl HistoryStore {
     }
 
     /// Deletes expired metrics and events.
-    pub async fn forget(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
+    pub async fn expire(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
         self.with_path(self.delete_expired(now_ms).await)
     }
 
@@ -189,7 +189,7 @@ impl HistoryStore {
     }
 
     /// Returns the metrics of a time range.
-    pub async fn course(
+    pub async fn time_series(
         &self,
         scope: &HistoryScope,
         (from_ms, until_ms): (u64, u64),

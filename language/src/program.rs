@@ -246,7 +246,7 @@ impl Program {
     ///
     /// # Errors
     /// Returns [`ProgramRunError`] if the program fails.
-    pub fn holds(&self, message: &mut Message) -> Result<bool, ProgramRunError> {
+    pub fn matches(&self, message: &mut Message) -> Result<bool, ProgramRunError> {
         match self.value(message)? {
             Value::Boolean(matches) => Ok(matches),
             other => Err(ProgramRunError(format!(

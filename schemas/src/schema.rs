@@ -66,7 +66,7 @@ impl Schema {
     ///
     /// For Avro and Protobuf, a field that is not in the schema is a violation, because encoding
     /// the document would drop it.
-    pub fn misfit(&self, document: &Value) -> Option<SchemaViolation> {
+    pub fn find_violation(&self, document: &Value) -> Option<SchemaViolation> {
         match &self.0 {
             CompiledSchema::Json(schema) => schema.find_violation(document),
             CompiledSchema::Avro(schema) => schema.encode(document, &mut Vec::new()).err(),
@@ -142,7 +142,7 @@ impl Schema {
 
     /// Returns the changes that prevent this schema from reading all data written with another
     /// schema. Empty if they are compatible.
-    pub fn lost_from(&self, writer: &Self) -> Vec<BreakingChange> {
+    pub fn breaking_changes_from(&self, writer: &Self) -> Vec<BreakingChange> {
         match (&self.0, &writer.0) {
             (CompiledSchema::Json(reader), CompiledSchema::Json(writer)) => {
                 reader.breaking_changes_from(writer)

@@ -151,7 +151,7 @@ impl BroadcastPublisher {
     /// # Errors
     /// `Unavailable` if this sink is draining a backlog and the workflow has moved to another node.
     /// Nothing is published in that case.
-    pub fn tell(
+    pub fn publish(
         &self,
         token: &BatchToken,
         events: Vec<BroadcastEvent>,

@@ -137,7 +137,7 @@ impl SinkCapabilities {
 
     /// Sets the table events that the sink supports.
     #[must_use]
-    pub const fn understanding(mut self, events: &'static [TableEventKind]) -> Self {
+    pub const fn supporting(mut self, events: &'static [TableEventKind]) -> Self {
         self.events = events;
         self
     }
@@ -158,14 +158,14 @@ impl SinkCapabilities {
 
     /// Allows several writers to be open at once.
     #[must_use]
-    pub const fn in_lanes(mut self) -> Self {
+    pub const fn with_parallel_lanes(mut self) -> Self {
         self.lanes = true;
         self
     }
 
     /// Defers the confirmation of writes until the next flush.
     #[must_use]
-    pub const fn confirming_later(mut self, limit: UnflushedLimits) -> Self {
+    pub const fn with_deferred_confirmation(mut self, limit: UnflushedLimits) -> Self {
         self.confirms_later = Some(limit);
         self
     }

@@ -1,6 +1,8 @@
 //! Everything that exists only for programs written against released versions: former names of
 //! public items, hidden from the documentation. New code does not use this module.
 
+mod methods;
+
 #[doc(hidden)]
 pub use crate::{
     BatchToken as Token, BroadcastEvent as Event, BroadcastOptions as Offer,

@@ -84,7 +84,7 @@ impl PreflightFinding {
 
     /// Sets the suggested fix.
     #[must_use]
-    pub fn with_mend(mut self, remedy: impl Into<String>) -> Self {
+    pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
         self.mend = Some(remedy.into());
         self
     }

@@ -158,13 +158,13 @@ impl ConnectorError {
 
     /// Adds a suggested fix, such as a statement that can be copied. It is appended to the report.
     #[must_use]
-    pub fn with_mend(mut self, remedy: impl Into<String>) -> Self {
+    pub fn with_remedy(mut self, remedy: impl Into<String>) -> Self {
         self.hint = Some(remedy.into());
         self
     }
 
     /// Returns the suggested fix, if any.
-    pub fn mend(&self) -> Option<&str> {
+    pub fn remedy(&self) -> Option<&str> {
         self.hint.as_deref()
     }
 

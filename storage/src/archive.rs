@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    AuditEntry, AuditEntryDraft, EncryptionError, Kind, Lease, LeaseOwner, MetadataState,
-    ObjectKey, Revision, StoreKey, StoreObject,
+    AuditEntry, AuditEntryDraft, EncryptionError, Lease, LeaseOwner, MetadataState, ObjectKey,
+    ObjectKind, Revision, StoreKey, StoreObject,
     encryption::EncryptionContexts,
     operation::entry_weight,
     registry::{decode, hold_key},
@@ -185,7 +185,7 @@ impl StoreArchive {
             .map(|object| object.key.to_string())
             .collect();
         // Old versions of a workflow refer to objects that may since have been deleted.
-        for kind in [Kind::Source, Kind::Sink, Kind::Workflow] {
+        for kind in [ObjectKind::Source, ObjectKind::Sink, ObjectKind::Workflow] {
             let ids = self
                 .state
                 .all_objects()
@@ -234,7 +234,7 @@ impl StoreArchive {
     /// hold on writes.
     pub fn settle(&mut self) {
         self.remove(&hold_key());
-        let key = ObjectKey::new(Kind::Setting, IDENTITY);
+        let key = ObjectKey::new(ObjectKind::Setting, IDENTITY);
         let now_ms = self.state.now_ms();
         let version = self.state.revision();
         self.replace(StoreObject {
@@ -337,7 +337,7 @@ fn apply_line(line: ArchiveLine, state: &mut MetadataState) -> Result<u64, Strin
             changed_ms,
             document,
         } => {
-            let parsed_kind = Kind::named(&kind);
+            let parsed_kind = ObjectKind::named(&kind);
             let kind = parsed_kind.ok_or_else(|| format!("unknown object kind `{kind}`"))?;
             let object = StoreObject {
                 key: ObjectKey::new(kind, id),
@@ -427,12 +427,12 @@ mod tests {
         };
         let put = StoreTransaction::new()
             .put(
-                ObjectKey::new(Kind::Workflow, "a\"\n"),
+                ObjectKey::new(ObjectKind::Workflow, "a\"\n"),
                 ObjectPrecondition::Any,
                 "{\"é\": 1}",
             )
             .put(
-                ObjectKey::new(Kind::Setting, "b"),
+                ObjectKey::new(ObjectKind::Setting, "b"),
                 ObjectPrecondition::Any,
                 vec![0xff],
             )
@@ -458,7 +458,7 @@ mod tests {
     #[test]
     fn rekey_reencrypts_deeply_nested_secrets() {
         let (old, new) = (StoreKey::generate().unwrap(), StoreKey::generate().unwrap());
-        let key = ObjectKey::new(Kind::Sink, "a");
+        let key = ObjectKey::new(ObjectKind::Sink, "a");
         let sealed = old.seal(&key.to_string(), b"open sesame").unwrap();
         let (open, close) = ("[".repeat(300), "]".repeat(300));
         let document = format!("{open}{{\"$sealed\":\"{sealed}\"}}{close}");

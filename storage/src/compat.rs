@@ -1,20 +1,23 @@
 //! Everything that exists only for programs written against released versions: former names of
 //! public items, hidden from the documentation. New code does not use this module.
 
+mod methods;
+
 #[doc(hidden)]
 pub use crate::{
     AuditEntry as Entry, AuditEntryDraft as EntryDraft, AuditQuery as EntryQuery,
     ConnectionStringError as AddressError, EncryptionError as SealError, LeaseEpochGuard as Guard,
     LeaseGrant as Grant, LeaseOwner as Owner, MemoryStore as Memory, MetadataState as State,
-    ObjectChange as Change, ObjectKey as Key, ObjectPrecondition as Expect, ObjectRange as Range,
-    OperationOutcome as Answer, OperationRejection as Refusal, RaftMemberStatus as Member,
-    RaftRepairReport as RaftRepaired, RaftStore as Raft, RaftTimings as Timings,
-    ReadConsistency as Read, RemoteStore as Remote, RemoteStoreServer as StoreDesk,
-    SqlOpenError as SqlError, SqlStore as Sql, SqlStoreDialect as Dialect,
-    SqliteOpenError as SqliteError, SqliteStore as Sqlite, SqliteStoreOptions as SqliteOptions,
-    StoreArchive as Archive, StoreChangeFeed as Feed, StoreEvent as Event, StoreHealth as Health,
-    StoreObject as Object, StoreOperation as Operation, StoreRole as Role,
-    StoreTransaction as Transaction, StoreWatch as Watch, mask_connection_string as masked_address,
+    ObjectChange as Change, ObjectKey as Key, ObjectKind as Kind, ObjectPrecondition as Expect,
+    ObjectRange as Range, OperationOutcome as Answer, OperationRejection as Refusal,
+    RaftMemberStatus as Member, RaftRepairReport as RaftRepaired, RaftStore as Raft,
+    RaftTimings as Timings, ReadConsistency as Read, RemoteStore as Remote,
+    RemoteStoreServer as StoreDesk, SqlOpenError as SqlError, SqlStore as Sql,
+    SqlStoreDialect as Dialect, SqliteOpenError as SqliteError, SqliteStore as Sqlite,
+    SqliteStoreOptions as SqliteOptions, StoreArchive as Archive, StoreChangeFeed as Feed,
+    StoreEvent as Event, StoreHealth as Health, StoreObject as Object, StoreOperation as Operation,
+    StoreRole as Role, StoreTransaction as Transaction, StoreWatch as Watch,
+    mask_connection_string as masked_address,
 };
 
 pub(crate) mod channel {

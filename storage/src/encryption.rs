@@ -157,7 +157,7 @@ impl StoreKey {
 
     /// Encrypts a secret for the object identified by `context`. Decryption requires the same
     /// context.
-    pub fn seal(&self, context: &str, plaintext: &[u8]) -> Result<String, EncryptionError> {
+    pub fn encrypt(&self, context: &str, plaintext: &[u8]) -> Result<String, EncryptionError> {
         let mut sealed = Vec::with_capacity(HEADER_BYTES + plaintext.len() + 16);
         sealed.extend(self.key_id());
         sealed.extend(context_id(context));
@@ -217,7 +217,7 @@ impl StoreKey {
     /// Missing, `null` and already encrypted values are left unchanged. Any JSON value can be
     /// encrypted, not only strings. On error, the document must not be stored, because part of it
     /// may still be plaintext.
-    pub fn seal_at<P: AsRef<str>>(
+    pub fn encrypt_at<P: AsRef<str>>(
         &self,
         document: &mut Value,
         pointers: impl IntoIterator<Item = P>,
@@ -268,7 +268,7 @@ impl StoreKey {
     /// Decrypts every encrypted value in a document and returns their number.
     ///
     /// On error, the document must not be displayed, because part of it is already decrypted.
-    pub fn unseal_all(
+    pub fn decrypt_all(
         &self,
         document: &mut Value,
         context: &str,

@@ -48,7 +48,7 @@ pub use error::{StoreError, StoreErrorKind};
 pub use feed::{StoreChangeFeed, StoreEvent, StoreWatch};
 pub use lease::{Lease, LeaseGrant, LeaseOwner};
 pub use memory::MemoryStore;
-pub use object::{Kind, ObjectKey, Revision, StoreObject};
+pub use object::{ObjectKey, ObjectKind, Revision, StoreObject};
 pub use operation::{
     LeaseEpochGuard, ObjectChange, ObjectPrecondition, OperationOutcome, OperationRejection,
     StoreOperation, StoreTransaction,

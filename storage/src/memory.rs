@@ -149,12 +149,12 @@ pub(crate) fn wall_ms() -> u64 {
 mod tests {
     use super::*;
     use crate::{
-        Kind, ObjectPrecondition, OperationRejection, StoreEvent, StoreTransaction,
+        ObjectKind, ObjectPrecondition, OperationRejection, StoreEvent, StoreTransaction,
         limits::DOCUMENT_BYTES_MAX,
     };
 
     fn key() -> ObjectKey {
-        ObjectKey::new(Kind::Setting, "a")
+        ObjectKey::new(ObjectKind::Setting, "a")
     }
 
     fn put(expect: ObjectPrecondition, document: impl Into<bytes::Bytes>) -> Vec<StoreOperation> {

@@ -25,11 +25,11 @@ macro_rules! kinds {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(into = "u16", try_from = "u16")]
         #[repr(u16)]
-        pub enum Kind {
+        pub enum ObjectKind {
             $($(#[$doc])* $name = $number,)*
         }
 
-        impl Kind {
+        impl ObjectKind {
             /// All kinds, ordered by number.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
@@ -46,7 +46,7 @@ macro_rules! kinds {
             }
         }
 
-        impl TryFrom<u16> for Kind {
+        impl TryFrom<u16> for ObjectKind {
             type Error = UnknownKind;
 
             fn try_from(number: u16) -> Result<Self, UnknownKind> {
@@ -102,13 +102,13 @@ kinds! {
 #[error("unknown object kind {0}; it was written by a newer version")]
 pub struct UnknownKind(u16);
 
-impl From<Kind> for u16 {
-    fn from(kind: Kind) -> Self {
+impl From<ObjectKind> for u16 {
+    fn from(kind: ObjectKind) -> Self {
         kind as Self
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for ObjectKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }
@@ -118,7 +118,7 @@ impl fmt::Display for Kind {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ObjectKey {
     /// The object's kind.
-    pub kind: Kind,
+    pub kind: ObjectKind,
     /// The ID, unique within the kind: any string of 1 to
     /// [`NAME_BYTES_MAX`](crate::limits::NAME_BYTES_MAX) bytes.
     pub id: ByteString,
@@ -126,7 +126,7 @@ pub struct ObjectKey {
 
 impl ObjectKey {
     /// Creates a key.
-    pub fn new(kind: Kind, id: impl Into<ByteString>) -> Self {
+    pub fn new(kind: ObjectKind, id: impl Into<ByteString>) -> Self {
         Self {
             kind,
             id: id.into(),

@@ -47,7 +47,7 @@ mod state_machine;
 mod status;
 mod store;
 mod supervise;
-mod types;
+mod type_config;
 
 use std::{
     collections::BTreeSet,
@@ -62,11 +62,6 @@ use openraft::SnapshotPolicy;
 use tokio::sync::{Mutex, watch};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-pub use error::RaftError;
-pub use options::{RaftOptions, RaftTimings};
-pub use repair::{RaftRepairError, RaftRepairReport};
-pub use status::{RaftMemberStatus, RaftStatus};
-
 use clock::LeaderClockState;
 use identity::RaftIdentityFile;
 use log::RaftLogStore;
@@ -75,6 +70,11 @@ use node::RaftNode;
 use proposer::ProposalQueue;
 use reads::ReadBarrier;
 use state_machine::MetadataStateMachine;
+
+pub use error::RaftError;
+pub use options::{RaftOptions, RaftTimings};
+pub use repair::{RaftRepairError, RaftRepairReport};
+pub use status::{RaftMemberStatus, RaftStatus};
 
 /// A member of the Raft group. The caller must register it with its listener, as the
 /// [`RpcHandler`](crate::channel::RpcHandler) for

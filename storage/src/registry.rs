@@ -56,7 +56,7 @@ pub use workflow::{
 };
 
 use crate::{
-    Kind, ObjectChange, ObjectKey, ObjectPrecondition, ObjectRange, OperationOutcome,
+    ObjectChange, ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome,
     OperationRejection, ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreObject,
     StoreOperation, StoreTransaction,
     limits::{CHANGES_MAX, PAGE_MAX},
@@ -177,7 +177,7 @@ impl MetadataRegistry {
     /// found.
     pub async fn find(
         &self,
-        kind: Kind,
+        kind: ObjectKind,
         id: &str,
     ) -> Result<Option<RegistryEntity>, RegistryError> {
         let object = self.object(&ObjectKey::new(kind, id)).await?;
@@ -188,7 +188,7 @@ impl MetadataRegistry {
     ///
     /// # Errors
     /// [`RegistryError::Missing`] if it does not exist.
-    pub async fn get(&self, kind: Kind, id: &str) -> Result<RegistryEntity, RegistryError> {
+    pub async fn get(&self, kind: ObjectKind, id: &str) -> Result<RegistryEntity, RegistryError> {
         let found = self.find(kind, id).await?;
         found.ok_or_else(|| RegistryError::Missing(ObjectKey::new(kind, id)))
     }
@@ -196,7 +196,7 @@ impl MetadataRegistry {
     /// Returns an entity with a linearizable read, for use in a read-modify-write.
     pub async fn latest(
         &self,
-        kind: Kind,
+        kind: ObjectKind,
         id: &str,
     ) -> Result<Option<RegistryEntity>, RegistryError> {
         let object = self
@@ -207,7 +207,7 @@ impl MetadataRegistry {
     }
 
     /// Returns all objects of a kind from the local replica, ordered by ID.
-    pub async fn all(&self, kind: Kind) -> Result<Vec<StoreObject>, RegistryError> {
+    pub async fn all(&self, kind: ObjectKind) -> Result<Vec<StoreObject>, RegistryError> {
         self.below(kind, "", ReadConsistency::Local).await
     }
 
@@ -217,7 +217,7 @@ impl MetadataRegistry {
     /// [`RegistryError::TooMany`] if there are more than [`OBJECTS_MAX`] (I9).
     pub async fn below(
         &self,
-        kind: Kind,
+        kind: ObjectKind,
         prefix: &str,
         read: ReadConsistency,
     ) -> Result<Vec<StoreObject>, RegistryError> {
@@ -289,7 +289,7 @@ impl MetadataRegistry {
     /// returned.
     pub async fn change(
         &self,
-        kind: Kind,
+        kind: ObjectKind,
         id: &str,
         audit: &AuditAction,
         mut change: impl FnMut(&mut Map<String, Value>) -> Result<bool, RegistryError> + Send,

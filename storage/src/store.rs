@@ -7,8 +7,8 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuditEntry, AuditQuery, Kind, Lease, MetadataState, ObjectKey, OperationOutcome, Revision,
-    StoreError, StoreErrorKind, StoreObject, StoreOperation, StoreWatch,
+    AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectKind, OperationOutcome,
+    Revision, StoreError, StoreErrorKind, StoreObject, StoreOperation, StoreWatch,
 };
 
 /// The consistency level of a read.
@@ -26,7 +26,7 @@ pub enum ReadConsistency {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObjectRange {
     /// The object kind.
-    pub kind: Kind,
+    pub kind: ObjectKind,
     /// Matches only IDs with this prefix.
     pub prefix: ByteString,
     /// Matches only IDs that sort after this one.
@@ -37,7 +37,7 @@ pub struct ObjectRange {
 
 impl ObjectRange {
     /// Returns the range of all objects of a kind, limited to one page.
-    pub fn all(kind: Kind) -> Self {
+    pub fn all(kind: ObjectKind) -> Self {
         Self {
             kind,
             prefix: ByteString::new(),

@@ -21,7 +21,7 @@ use std::{
 use async_trait::async_trait;
 use bytestring::ByteString;
 use hermod_storage::{
-    AuditEntryDraft, Kind, LeaseGrant, LeaseOwner, ObjectKey, ObjectRange, OperationOutcome,
+    AuditEntryDraft, LeaseGrant, LeaseOwner, ObjectKey, ObjectKind, ObjectRange, OperationOutcome,
     OperationRejection, ReadConsistency, Revision, Store, StoreOperation, StoreTransaction,
 };
 use tokio::task::JoinSet;
@@ -113,7 +113,7 @@ pub(super) const B: LeaseOwner = LeaseOwner {
 pub(super) const LONG_MS: u64 = 600_000;
 
 pub(super) fn key(id: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Workflow, id)
+    ObjectKey::new(ObjectKind::Workflow, id)
 }
 
 pub(super) async fn submit_one(store: &dyn Store, operation: StoreOperation) -> OperationOutcome {

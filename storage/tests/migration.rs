@@ -5,7 +5,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_storage::{
-    Kind, LeaseOwner, MemoryStore, MetadataState, ObjectKey, ObjectPrecondition, RaftOptions,
+    LeaseOwner, MemoryStore, MetadataState, ObjectKey, ObjectKind, ObjectPrecondition, RaftOptions,
     RaftStore, SqlStore, SqlStoreDialect, SqliteStore, SqliteStoreOptions, Store, StoreArchive,
     StoreOperation, StoreTransaction,
     channel::{RpcChannel, RpcError, RpcRequest},
@@ -83,12 +83,12 @@ async fn import_into(
 async fn write_changes(store: &dyn Store, name: &str) {
     let put = StoreTransaction::new()
         .put(
-            ObjectKey::new(Kind::Workflow, name),
+            ObjectKey::new(ObjectKind::Workflow, name),
             ObjectPrecondition::Absent,
             vec![0, 0xff],
         )
         .put(
-            ObjectKey::new(Kind::Setting, "a"),
+            ObjectKey::new(ObjectKind::Setting, "a"),
             ObjectPrecondition::Any,
             name.to_owned(),
         )

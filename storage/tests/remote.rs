@@ -11,8 +11,8 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_storage::{
-    Kind, MemoryStore, ObjectKey, ObjectPrecondition, ObjectRange, ReadConsistency, RemoteStore,
-    RemoteStoreServer, Store, StoreErrorKind, StoreEvent, StoreTransaction,
+    MemoryStore, ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, ReadConsistency,
+    RemoteStore, RemoteStoreServer, Store, StoreErrorKind, StoreEvent, StoreTransaction,
     channel::{RpcChannel, RpcError, RpcHandler, RpcRequest, RpcTopic},
 };
 
@@ -67,7 +67,7 @@ async fn open(channel: &Arc<InProcessChannel>) -> Arc<RemoteStore> {
     )
 }
 
-fn channel_to(store: &Arc<MemoryStore>, hidden: &'static [Kind]) -> Arc<InProcessChannel> {
+fn channel_to(store: &Arc<MemoryStore>, hidden: &'static [ObjectKind]) -> Arc<InProcessChannel> {
     Arc::new(InProcessChannel {
         handler: Arc::new(RemoteStoreServer::new(store.clone(), hidden)),
         down: AtomicBool::new(false),
@@ -144,15 +144,15 @@ async fn serves_local_reads_and_rejects_writes_while_platform_is_down() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn i10_workers_cannot_access_users_or_tokens() {
-    const HIDDEN_KINDS: &[Kind] = &[Kind::User, Kind::Token];
+    const HIDDEN_KINDS: &[ObjectKind] = &[ObjectKind::User, ObjectKind::Token];
     let memory = Arc::new(MemoryStore::new());
     let put = |kind, id| {
         StoreTransaction::new().put(ObjectKey::new(kind, id), ObjectPrecondition::Any, "secret")
     };
-    commit_ok(&*memory, put(Kind::User, "ann")).await;
+    commit_ok(&*memory, put(ObjectKind::User, "ann")).await;
     let store = open(&channel_to(&memory, HIDDEN_KINDS)).await;
-    commit_ok(&*memory, put(Kind::Token, "t")).await;
-    commit_ok(&*store, put(Kind::Source, "s")).await;
+    commit_ok(&*memory, put(ObjectKind::Token, "t")).await;
+    commit_ok(&*store, put(ObjectKind::Source, "s")).await;
     for kind in HIDDEN_KINDS {
         let range = ObjectRange::all(*kind);
         assert_eq!(

@@ -1,6 +1,8 @@
 //! Everything that exists only for programs written against released versions: former names of
 //! public items, hidden from the documentation. New code does not use this module.
 
+mod methods;
+
 #[doc(hidden)]
 pub use crate::{
     AppendTicket as Ticket, BatchCompression as Compression, DamagedSegmentPart as Part,
@@ -14,20 +16,3 @@ pub use crate::{
     LogWaitError as WaitError, LogWriteState as State, LostRecordRange as Lost,
     ReadVisibility as Visibility, RecordArrivalFuture as Arrival, StreamDumpItem as Dumped,
 };
-
-pub(crate) mod disk {
-    #[doc(hidden)]
-    pub use crate::disk::{
-        DiskCapacity as Space, DiskDirEntry as Listed, DiskFile as File, DiskLockGuard as Held,
-        FileAccessMode as Access, MirroredDisk as Mirror, NativeDisk as Native,
-        ReplicaRestorer as Restore, SegmentReplica as Copies, SegmentReplicaOp as Piece,
-        UringDisk as Uring,
-    };
-
-    #[cfg(feature = "sim")]
-    #[doc(hidden)]
-    pub use crate::disk::{
-        SimDisk as Sim, SimDiskCounters as Counts, SimDiskFault as Fault,
-        SimDiskSnapshot as Moment, SimFaultPlan as Faults,
-    };
-}

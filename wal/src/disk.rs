@@ -1,6 +1,7 @@
 //! The file system operations that the log needs, behind a small trait so that a simulated disk and
 //! other I/O backends can be plugged in.
 
+mod compat;
 mod mirror;
 mod native;
 #[cfg(feature = "sim")]
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use crate::format::PAGE_BYTES;
 
 #[doc(hidden)]
-pub use crate::compat::disk::*;
+pub use compat::*;
 pub use mirror::{MirroredDisk, ReplicaRestorer, SegmentReplica, SegmentReplicaOp};
 pub use native::NativeDisk;
 #[cfg(feature = "sim")]

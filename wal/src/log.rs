@@ -284,7 +284,7 @@ impl Log {
     }
 
     /// Waits for capacity after `Busy` or `Full`.
-    pub fn room(&self) -> LogCapacityFuture {
+    pub fn wait_for_capacity(&self) -> LogCapacityFuture {
         LogCapacityFuture::new(Arc::clone(&self.0.shared))
     }
 

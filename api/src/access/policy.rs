@@ -10,7 +10,7 @@ use std::{
 
 use hermod_sdk::access::{ExternalResource, real_path};
 use hermod_storage::{
-    Kind,
+    ObjectKind,
     registry::{self, MetadataRegistry},
 };
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,7 @@ impl AccessPolicy {
     pub async fn load(
         registry: &MetadataRegistry,
     ) -> Result<Option<Self>, registry::RegistryError> {
-        let setting = registry.find(Kind::Setting, Self::SETTING).await?;
+        let setting = registry.find(ObjectKind::Setting, Self::SETTING).await?;
         Ok(setting.map(|setting| {
             let value = setting.document.get("value").unwrap_or(&Value::Null);
             // Fail closed: an invalid policy allows nothing.

@@ -94,7 +94,7 @@ impl Tls {
     }
 
     /// Returns the certificate's expiry time as a Unix timestamp in seconds.
-    pub fn ends(&self) -> u64 {
+    pub fn expires_at(&self) -> u64 {
         self.loaded().expires_at
     }
 

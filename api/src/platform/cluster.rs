@@ -30,7 +30,7 @@ impl ClusterOverview {
     pub const HEARD_MAX: Duration = Duration::from_millis(1_500);
 
     /// Returns whether a majority of the voters has responded recently.
-    pub fn hears_majority(&self) -> bool {
+    pub fn sees_majority(&self) -> bool {
         self.reachable_voters() > self.voters() / 2
     }
 
@@ -41,7 +41,7 @@ impl ClusterOverview {
     }
 
     /// Describes the cluster's fault tolerance, or its loss of quorum.
-    pub fn outlook(&self) -> String {
+    pub fn fault_tolerance(&self) -> String {
         if self.is_quorum_lost() {
             let cause = match self.voters() {
                 0 => "this node has not joined a cluster yet".to_owned(),

@@ -78,7 +78,7 @@ impl DiscoveryResponse {
 
 impl DiscoveredDataset {
     /// Returns whether `name`, either `schema.name` or unqualified, refers to this dataset.
-    pub fn is_called(&self, name: &str) -> bool {
+    pub fn has_name(&self, name: &str) -> bool {
         self.name == name || format!("{}.{}", self.schema, self.name) == name
     }
 }

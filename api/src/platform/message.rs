@@ -91,7 +91,7 @@ impl MessageView {
     }
 
     /// Returns whether the displayed ID, key or payload contains `text`.
-    pub fn holds(&self, text: &str) -> bool {
+    pub fn contains(&self, text: &str) -> bool {
         let key = self.key.as_deref().unwrap_or_default();
         [&self.id, key, &self.payload]
             .iter()

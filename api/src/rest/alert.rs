@@ -7,7 +7,7 @@ use hermod_alerts::{
     NOTIFICATION_SETTING, NotificationSender, NotificationSettings, RULES_SETTING,
 };
 use hermod_storage::{
-    Kind, ObjectKey, ReadConsistency,
+    ObjectKey, ObjectKind, ReadConsistency,
     registry::{RegistryEntity, RegistryError},
 };
 use schemars::JsonSchema;
@@ -47,7 +47,7 @@ async fn load_all<T: DeserializeOwned>(
 ) -> Result<Vec<T>, HttpProblem> {
     let objects = shared
         .registry
-        .below(Kind::Setting, prefix, ReadConsistency::Local);
+        .below(ObjectKind::Setting, prefix, ReadConsistency::Local);
     let objects = objects.await?.into_iter();
     Ok(objects
         .filter_map(|object| serde_json::from_slice(&object.document).ok())
@@ -83,7 +83,10 @@ pub(crate) async fn rules(
     shared: Arc<ApiContext>,
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let setting = shared.registry.find(Kind::Setting, RULES_SETTING).await?;
+    let setting = shared
+        .registry
+        .find(ObjectKind::Setting, RULES_SETTING)
+        .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
     let rules = value.and_then(|value| AlertRules::read(&value).ok());
     Ok(ApiResponse::json(&rules.unwrap_or_default()))
@@ -123,7 +126,7 @@ async fn set_silence(
     let audit = call.audit(action);
     let changed = shared
         .registry
-        .change(Kind::Setting, &id, &audit, |document| {
+        .change(ObjectKind::Setting, &id, &audit, |document| {
             let before = match until_ms {
                 Some(until) => document.insert("silenced_until_ms".to_owned(), until.into()),
                 None => document.remove("silenced_until_ms"),
@@ -135,7 +138,7 @@ async fn set_silence(
         Err(RegistryError::Missing(_)) => return Err(not_found("there is no such alert")),
         Err(error) => return Err(error.into()),
     }
-    let found = shared.registry.latest(Kind::Setting, &id).await?;
+    let found = shared.registry.latest(ObjectKind::Setting, &id).await?;
     let document = found.map(|found| Value::Object(found.document));
     let alert: Option<Alert> = document.and_then(|document| serde_json::from_value(document).ok());
     let alert = alert.ok_or_else(|| not_found("there is no such alert"))?;
@@ -148,10 +151,10 @@ pub(crate) async fn test(
 ) -> Result<ApiResponse, HttpProblem> {
     let setting = shared
         .registry
-        .latest(Kind::Setting, NOTIFICATION_SETTING)
+        .latest(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
-    let key = ObjectKey::new(Kind::Setting, NOTIFICATION_SETTING);
+    let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
     let decrypted = match value {
         Some(value) => shared.platform.secrets.decrypt(&key, &value)?,
         None => Value::Null,
@@ -187,7 +190,8 @@ pub(crate) async fn validate_setting(
         NOTIFICATION_SETTING => NotificationSettings::check(value).err(),
         hermod_storage::registry::AUDIT_SINK => {
             let sink = value.as_str().unwrap_or_default();
-            let found: Option<RegistryEntity> = shared.registry.find(Kind::Sink, sink).await?;
+            let found: Option<RegistryEntity> =
+                shared.registry.find(ObjectKind::Sink, sink).await?;
             let message = "must be the ID of a sink";
             return found.map(drop).ok_or_else(|| invalid_at("/value", message));
         }

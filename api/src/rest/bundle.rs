@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition,
+    ObjectKey, ObjectKind, ObjectPrecondition,
     registry::{ConnectorWrite, WorkflowWrite},
 };
 use serde_json::{Map, Value, json};
@@ -60,9 +60,9 @@ pub(crate) async fn export(
 fn authorize_export(call: &ApiRequest, bundle: &Value) -> Result<(), HttpProblem> {
     let scopes = &call.caller()?.scopes;
     for (list, kind, id) in [
-        ("sources", Kind::Source, "id"),
-        ("sinks", Kind::Sink, "id"),
-        ("schemas", Kind::Schema, "name"),
+        ("sources", ObjectKind::Source, "id"),
+        ("sinks", ObjectKind::Sink, "id"),
+        ("schemas", ObjectKind::Schema, "name"),
     ] {
         for part in bundle[list].as_array().into_iter().flatten() {
             let id = part[id].as_str().unwrap_or_default();
@@ -84,7 +84,7 @@ pub(crate) async fn import(
     let mut workflow = strip_read_only(workflow);
     let id = new_id(&workflow)?;
     workflow.insert("id".to_owned(), id.as_str().into());
-    let existing = shared.registry.latest(Kind::Workflow, &id).await?;
+    let existing = shared.registry.latest(ObjectKind::Workflow, &id).await?;
     if existing.is_some() && !call.query_flag("replace") {
         return Err(conflict(format!(
             "workflow `{id}` already exists; use `replace=true` to replace it"

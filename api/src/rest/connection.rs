@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition,
+    ObjectKey, ObjectKind, ObjectPrecondition,
     registry::{AuditAction, RegistryEntity},
 };
 use serde_json::{Map, Value, json};
@@ -31,10 +31,10 @@ const READ_ONLY_FIELDS: [&str; 3] = ["etag", "created_at", "changed_at"];
 pub(crate) const RESERVED_IDS: [&str; 3] = ["test", "import", "validate"];
 
 /// Returns the object kind for sources or sinks.
-pub(crate) fn object_kind(direction: ConnectorDirection) -> Kind {
+pub(crate) fn object_kind(direction: ConnectorDirection) -> ObjectKind {
     match direction {
-        ConnectorDirection::Source => Kind::Source,
-        ConnectorDirection::Sink => Kind::Sink,
+        ConnectorDirection::Source => ObjectKind::Source,
+        ConnectorDirection::Sink => ObjectKind::Sink,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hermod_storage::{Kind, registry::AuditAction};
+use hermod_storage::{ObjectKind, registry::AuditAction};
 
 use super::{
     ApiContext,
@@ -20,7 +20,7 @@ pub(crate) async fn list(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let text = |name| call.query_param(name).map(str::to_owned);
     let may_read = may_see_payloads(&call);
     let query = DeadLetterQuery {
@@ -56,7 +56,7 @@ pub(crate) async fn read(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let seq = call.path_number("seq")?;
     let found = shared
         .platform
@@ -77,7 +77,7 @@ async fn audited_selection(
     call: &ApiRequest,
     action: &'static str,
 ) -> Result<DeadLetterSelection, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let selection: DeadLetterSelection = call.body()?;
     validate_selection(&selection)?;
     let audit = call.audit(action);
@@ -146,7 +146,7 @@ pub(crate) async fn groups(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let workflow = Some(call.id());
     let groups = shared
         .platform
@@ -174,7 +174,7 @@ pub(crate) async fn replay_one(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let (node, seq) = (call.path_param("node"), call.path_number("seq")?);
     let input: DeadLetterReplayRequest = call.body()?;
     let payload = input.message.map(decode_payload).transpose()?;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use hermod_storage::{
-    Kind, ObjectKey,
+    ObjectKey, ObjectKind,
     registry::{AUDIT_SINK, AccessRole, members_of},
 };
 use serde_json::{Map, Value};
@@ -25,12 +25,15 @@ pub(super) async fn is_audit_sink(
     shared: &ApiContext,
     key: &ObjectKey,
 ) -> Result<bool, HttpProblem> {
-    let setting = shared.registry.find(Kind::Setting, AUDIT_SINK).await?;
+    let setting = shared
+        .registry
+        .find(ObjectKind::Setting, AUDIT_SINK)
+        .await?;
     let id = setting.as_ref().and_then(|setting| setting.text("value"));
-    let Some(id) = id.filter(|_| key.kind == Kind::Sink) else {
+    let Some(id) = id.filter(|_| key.kind == ObjectKind::Sink) else {
         return Ok(false);
     };
-    let sink = shared.registry.find(Kind::Sink, id).await?;
+    let sink = shared.registry.find(ObjectKind::Sink, id).await?;
     Ok(id == &*key.id || sink.is_some_and(|sink| members_of(&sink.document).contains(key)))
 }
 
@@ -71,7 +74,7 @@ async fn new_errors(
     workflow: &str,
     parts: &[ChangedPart<'_>],
 ) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
-    let Some(entity) = shared.registry.find(Kind::Workflow, workflow).await? else {
+    let Some(entity) = shared.registry.find(ObjectKind::Workflow, workflow).await? else {
         return Ok(Vec::new());
     };
     let before = shared.registry.bundle_of(&entity.document).await?;
@@ -88,7 +91,7 @@ async fn new_errors(
     for member in members {
         if let Some((_, document)) = parts.iter().find(|(key, _)| **key == member) {
             replace(&mut after, &member, document, true);
-        } else if let Some(stored) = shared.registry.find(Kind::Sink, &member.id).await? {
+        } else if let Some(stored) = shared.registry.find(ObjectKind::Sink, &member.id).await? {
             replace(&mut after, &member, &stored.document, true);
         }
     }
@@ -113,7 +116,7 @@ async fn new_errors(
 }
 
 fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, may_add: bool) {
-    let list = if key.kind == Kind::Source {
+    let list = if key.kind == ObjectKind::Source {
         "sources"
     } else {
         "sinks"

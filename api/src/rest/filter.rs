@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hermod_storage::{Kind, StoreObject, registry::RegistryEntity};
+use hermod_storage::{ObjectKind, StoreObject, registry::RegistryEntity};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -82,7 +82,7 @@ struct ObjectListFilter<'a> {
 impl<'a> ObjectListFilter<'a> {
     async fn from_request(
         shared: &ApiContext,
-        kind: Kind,
+        kind: ObjectKind,
         call: &'a ApiRequest,
     ) -> Result<Self, HttpProblem> {
         let favorites = match call.query_param("favourite") {
@@ -138,7 +138,7 @@ impl<'a> ObjectListFilter<'a> {
 /// Lists the objects of a kind that match the request's filters.
 pub(crate) async fn list_filtered(
     shared: &ApiContext,
-    kind: Kind,
+    kind: ObjectKind,
     call: &ApiRequest,
 ) -> Result<PagedList<RegistryEntity>, HttpProblem> {
     let list_filter = ObjectListFilter::from_request(shared, kind, call).await?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_storage::{
-    Kind, StoreObject,
+    ObjectKind, StoreObject,
     registry::{RegistryEntity, WorkerRecord},
 };
 use serde_json::Value;
@@ -65,7 +65,7 @@ async fn load_view(
     shared: &ApiContext,
     id: &str,
 ) -> Result<(WorkerView, RegistryEntity), HttpProblem> {
-    let entity = shared.registry.get(Kind::Worker, id).await?;
+    let entity = shared.registry.get(ObjectKind::Worker, id).await?;
     let context = WorkflowViewContext::owners(shared).await?;
     let workers = shared.registry.workers().await?;
     let found = workers.into_iter().find(|(_, worker)| worker.id == id);

@@ -8,7 +8,7 @@ use hermod_history::{
     merge_events,
 };
 use hermod_storage::{
-    AuditEntry, AuditQuery, Kind, ReadConsistency,
+    AuditEntry, AuditQuery, ObjectKind, ReadConsistency,
     registry::{ConnectorReferences, RegistryError},
 };
 use serde_json::{Map, Value};
@@ -133,7 +133,7 @@ async fn audit_events(
             .map(|kind| query(kind, None))
             .collect(),
         Some(id) => {
-            let parts = match shared.registry.get(Kind::Workflow, id).await {
+            let parts = match shared.registry.get(ObjectKind::Workflow, id).await {
                 Ok(entity) => ConnectorReferences::of(&entity.document).keys(),
                 Err(RegistryError::Missing(_)) => Vec::new(),
                 Err(error) => return Err(error.into()),
@@ -189,9 +189,11 @@ async fn alerts(
     workflow: Option<&str>,
     (from_ms, until_ms): (u64, u64),
 ) -> Result<Vec<Alert>, HttpProblem> {
-    let stored = shared
-        .registry
-        .below(Kind::Setting, ALERT_KEY_PREFIX, ReadConsistency::Local);
+    let stored = shared.registry.below(
+        ObjectKind::Setting,
+        ALERT_KEY_PREFIX,
+        ReadConsistency::Local,
+    );
     let stored = stored.await?.into_iter();
     let alerts = stored.filter_map(|object| serde_json::from_slice::<Alert>(&object.document).ok());
     let matching = alerts.filter(|alert| {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_storage::{Kind, ObjectKey, ReadConsistency, StoreObject};
+use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency, StoreObject};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use uuid::Uuid;
@@ -35,7 +35,7 @@ async fn load(
     id: &str,
     read: ReadConsistency,
 ) -> Result<ExtendedDeadLetterJob, HttpProblem> {
-    let key = ObjectKey::new(Kind::Job, id);
+    let key = ObjectKey::new(ObjectKind::Job, id);
     let object = match read {
         ReadConsistency::Local => shared.registry.object(&key).await?,
         ReadConsistency::Latest => shared.registry.store().get(&key, read).await?,
@@ -75,7 +75,7 @@ pub(crate) async fn start(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let request: JobRequest = call.body()?;
     validate_selection(&request.which)?;
     if request.correct.is_some() && request.action == JobAction::Discard {
@@ -120,7 +120,7 @@ pub(crate) async fn list(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let objects = shared.registry.all(Kind::Job).await?;
+    let objects = shared.registry.all(ObjectKind::Job).await?;
     let workflow = call.query_param("workflow");
     let jobs = objects.iter().filter_map(|object| decode(&shared, object));
     let mut data: Vec<_> = jobs

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_storage::{Kind, ObjectKey};
+use hermod_storage::{ObjectKey, ObjectKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -38,7 +38,7 @@ pub(crate) struct FavouritesView {
 
 async fn count_tags(
     shared: &ApiContext,
-    kind: Kind,
+    kind: ObjectKind,
 ) -> Result<BTreeMap<String, usize>, HttpProblem> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
@@ -61,9 +61,9 @@ pub(crate) async fn read_tags(
     _: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     Ok(ApiResponse::json(&TagCounts {
-        workflows: count_tags(&shared, Kind::Workflow).await?,
-        sources: count_tags(&shared, Kind::Source).await?,
-        sinks: count_tags(&shared, Kind::Sink).await?,
+        workflows: count_tags(&shared, ObjectKind::Workflow).await?,
+        sources: count_tags(&shared, ObjectKind::Source).await?,
+        sinks: count_tags(&shared, ObjectKind::Sink).await?,
     }))
 }
 
@@ -72,20 +72,20 @@ pub(crate) async fn favourites(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let mut all = shared.registry.favourites(&call.caller()?.user).await?;
-    let mut ids_for = |kind: Kind| all.remove(kind.as_str()).unwrap_or_default();
+    let mut ids_for = |kind: ObjectKind| all.remove(kind.as_str()).unwrap_or_default();
     Ok(ApiResponse::json(&FavouritesView {
-        workflows: ids_for(Kind::Workflow),
-        sources: ids_for(Kind::Source),
-        sinks: ids_for(Kind::Sink),
+        workflows: ids_for(ObjectKind::Workflow),
+        sources: ids_for(ObjectKind::Source),
+        sinks: ids_for(ObjectKind::Sink),
     }))
 }
 
 /// Returns the key of the object named in the path.
 fn key_from_path(call: &ApiRequest) -> Result<ObjectKey, HttpProblem> {
     let kind = match call.path_param("kind") {
-        "workflows" => Kind::Workflow,
-        "sources" => Kind::Source,
-        "sinks" => Kind::Sink,
+        "workflows" => ObjectKind::Workflow,
+        "sources" => ObjectKind::Source,
+        "sinks" => ObjectKind::Sink,
         _ => {
             return Err(not_found(
                 "the kind must be `workflows`, `sources` or `sinks`",

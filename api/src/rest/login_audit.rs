@@ -10,7 +10,7 @@ use std::{
 };
 
 use hermod_storage::{
-    AuditEntryDraft, AuditQuery, Kind,
+    AuditEntryDraft, AuditQuery, ObjectKind,
     limits::{ENTRIES_MAX, PAGE_MAX},
     registry::{self, ExternalIdentity, MetadataRegistry},
 };
@@ -206,7 +206,10 @@ pub(super) async fn record(shared: &ApiContext, call: &ApiRequest, failed: Faile
     if permit.is_last {
         audit = audit.with("rate_limited", true);
     }
-    let entry = audit.draft_of(Kind::User.as_str(), failed.account.unwrap_or_default());
+    let entry = audit.draft_of(
+        ObjectKind::User.as_str(),
+        failed.account.unwrap_or_default(),
+    );
     let written = timeout(WRITE_TIMEOUT, write(&shared.registry, entry)).await;
     limit.lock().last_write_time = started.elapsed();
     match written {

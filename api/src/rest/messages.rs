@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_storage::Kind;
+use hermod_storage::ObjectKind;
 
 use super::{
     ApiContext,
@@ -18,7 +18,7 @@ pub(crate) async fn list(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let param = |name| call.query.get(name).and_then(|text| text.parse().ok());
     let query = MessageQuery {
         node: call.query_param("node").map(str::to_owned),
@@ -41,7 +41,7 @@ pub(crate) async fn read(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let seq = call.path_number("seq")?;
     let query = MessageQuery {
         node: Some(call.path_param("node").to_owned()),
@@ -65,7 +65,7 @@ pub(crate) async fn resend(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let request: ResendMessagesRequest = call.body()?;
     if request.from >= request.until {
         return Err(invalid_at("/until", "must be greater than `from`"));

@@ -13,7 +13,7 @@ use std::{fmt::Display, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use hermod_alerts::web_client;
 use hermod_storage::{
-    Kind, ObjectKey,
+    ObjectKey, ObjectKind,
     registry::{self, ExternalIdentity},
 };
 use hyper::{
@@ -98,11 +98,11 @@ impl From<registry::RegistryError> for SignInError {
 }
 
 fn key() -> ObjectKey {
-    ObjectKey::new(Kind::Setting, SETTING)
+    ObjectKey::new(ObjectKind::Setting, SETTING)
 }
 
 async fn settings(shared: &ApiContext) -> Result<Option<OidcSettings>, HttpProblem> {
-    let Some(setting) = shared.registry.find(Kind::Setting, SETTING).await? else {
+    let Some(setting) = shared.registry.find(ObjectKind::Setting, SETTING).await? else {
         return Ok(None);
     };
     let value = setting.document.get("value").cloned().unwrap_or_default();

@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_storage::Kind;
+use hermod_storage::ObjectKind;
 use serde::Deserialize;
 
 use super::{
@@ -35,8 +35,8 @@ pub(crate) async fn overview(
         } else {
             summaries(&shared, &call).await?
         },
-        sources: names(&shared, Kind::Source).await?,
-        sinks: names(&shared, Kind::Sink).await?,
+        sources: names(&shared, ObjectKind::Source).await?,
+        sinks: names(&shared, ObjectKind::Sink).await?,
     };
     Ok(ApiResponse::compressed_json(&call, &overview))
 }
@@ -45,7 +45,7 @@ async fn summaries(
     shared: &ApiContext,
     call: &ApiRequest,
 ) -> Result<Vec<WorkflowOverviewEntry>, HttpProblem> {
-    let workflows = shared.registry.all(Kind::Workflow).await?;
+    let workflows = shared.registry.all(ObjectKind::Workflow).await?;
     let statuses = redact_for_caller(call, shared.platform.workflows.statuses().await).into_iter();
     let mut statuses: HashMap<_, _> = statuses
         .map(|status| (status.workflow.clone(), status))
@@ -65,7 +65,10 @@ async fn summaries(
 }
 
 /// Returns the display names of all objects of a kind, by ID.
-async fn names(shared: &ApiContext, kind: Kind) -> Result<BTreeMap<String, String>, HttpProblem> {
+async fn names(
+    shared: &ApiContext,
+    kind: ObjectKind,
+) -> Result<BTreeMap<String, String>, HttpProblem> {
     let all = shared.registry.all(kind).await?.into_iter();
     let named = all.filter_map(|object| {
         let OverviewFields { name, .. } =

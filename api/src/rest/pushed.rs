@@ -5,7 +5,7 @@ use std::{net::SocketAddr, sync::Arc};
 use bytes::Bytes;
 use hermod_proto::source::grpc::v1::PublishRequest;
 use hermod_sdk::PushProtocol;
-use hermod_storage::Kind;
+use hermod_storage::ObjectKind;
 use hmac::{Hmac, KeyInit, Mac};
 use hyper::{Method, header::HeaderValue};
 use prost::Message as _;
@@ -71,7 +71,7 @@ async fn push_endpoint(
     shared: &ApiContext,
     id: &str,
 ) -> Result<(PushProtocol, String), HttpProblem> {
-    let source = shared.registry.get(Kind::Source, id).await?.document;
+    let source = shared.registry.get(ObjectKind::Source, id).await?.document;
     let protocol = match source.get("type").and_then(|kind| kind.as_str()) {
         Some("webhook") => PushProtocol::Webhook,
         Some("graphql") => PushProtocol::Graphql,

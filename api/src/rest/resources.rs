@@ -4,7 +4,7 @@
 use hermod_sdk::access::{
     ExternalResource, FileAccess, ResourceUse, check_path, check_variable, embedded_resources,
 };
-use hermod_storage::{Kind, ObjectKey, registry::AccessRole};
+use hermod_storage::{ObjectKey, ObjectKind, registry::AccessRole};
 use serde_json::{Map, Value};
 
 use super::{
@@ -86,7 +86,9 @@ async fn workflow_violations(
         return Ok(Vec::new());
     }
     let id = workflow.get("id").and_then(Value::as_str);
-    let stored = shared.registry.find(Kind::Workflow, id.unwrap_or_default());
+    let stored = shared
+        .registry
+        .find(ObjectKind::Workflow, id.unwrap_or_default());
     let stored = stored.await?.map(|entity| Value::Object(entity.document));
     let stored_steps = stored.as_ref().map_or(&Value::Null, |doc| &doc["nodes"]);
     let existing = embedded_resources(stored_steps, "");

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_schemas::CompatibilityLevel;
-use hermod_storage::{Kind, ReadConsistency, registry::RegistryEntity};
+use hermod_storage::{ObjectKind, ReadConsistency, registry::RegistryEntity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -163,7 +163,7 @@ async fn with_latest_version(
     shared: &ApiContext,
     name: &str,
 ) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
-    let entity = shared.registry.get(Kind::Schema, name).await?;
+    let entity = shared.registry.get(ObjectKind::Schema, name).await?;
     let mut document = view(&entity);
     let number = entity.document.get("version").and_then(Value::as_u64);
     let latest = shared
@@ -187,7 +187,7 @@ pub(crate) async fn list(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let page = list_filtered(&shared, Kind::Schema, &call).await?;
+    let page = list_filtered(&shared, ObjectKind::Schema, &call).await?;
     Ok(ApiResponse::json(&page.map(|entity| view(&entity))))
 }
 
@@ -251,7 +251,11 @@ pub(crate) async fn update(
         let parsed = CompatibilityLevel::deserialize(mode);
         parsed.map_err(|error| invalid_at("/compatibility", error.to_string()))?;
     }
-    let mut settings = shared.registry.get(Kind::Schema, &name).await?.document;
+    let mut settings = shared
+        .registry
+        .get(ObjectKind::Schema, &name)
+        .await?
+        .document;
     settings.extend(document);
     settings.retain(|_, value| !value.is_null());
     let (expect, audit) = (call.precondition(), call.audit("schema.update"));
@@ -276,7 +280,7 @@ pub(crate) async fn users(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Schema, call.id()).await?;
+    shared.registry.get(ObjectKind::Schema, call.id()).await?;
     let workflows = shared.registry.users_of_schema(call.id()).await?;
     Ok(ApiResponse::json(&DependentWorkflows { workflows }))
 }
@@ -292,7 +296,7 @@ pub(crate) async fn versions(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Schema, call.id()).await?;
+    shared.registry.get(ObjectKind::Schema, call.id()).await?;
     let versions = shared
         .registry
         .schema_versions(call.id(), ReadConsistency::Local)

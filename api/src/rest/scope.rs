@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use hermod_storage::{Kind, ObjectKey};
+use hermod_storage::{ObjectKey, ObjectKind};
 use schemars::{Schema, SchemaGenerator, json_schema};
 
 use super::{
@@ -78,20 +78,23 @@ impl TokenScopes {
 /// scope applies.
 fn scopes_of(key: &ObjectKey) -> &'static [&'static str] {
     match key.kind {
-        Kind::Workflow | Kind::WorkflowVersion | Kind::Status | Kind::Checkpoint => &["workflows"],
-        Kind::Source => &["sources"],
-        Kind::Sink => &["sinks"],
-        Kind::Schema | Kind::SchemaVersion => &["schemas"],
-        Kind::Worker => &["workers"],
-        Kind::User | Kind::Session | Kind::Token => &["users"],
+        ObjectKind::Workflow
+        | ObjectKind::WorkflowVersion
+        | ObjectKind::Status
+        | ObjectKind::Checkpoint => &["workflows"],
+        ObjectKind::Source => &["sources"],
+        ObjectKind::Sink => &["sinks"],
+        ObjectKind::Schema | ObjectKind::SchemaVersion => &["schemas"],
+        ObjectKind::Worker => &["workers"],
+        ObjectKind::User | ObjectKind::Session | ObjectKind::Token => &["users"],
         // A draft is private to its author and is deleted with the account.
-        Kind::Draft => &["workflows", "users"],
-        Kind::Job => &["jobs", "workflows"],
-        Kind::Backlog | Kind::Barred => &["backlogs"],
+        ObjectKind::Draft => &["workflows", "users"],
+        ObjectKind::Job => &["jobs", "workflows"],
+        ObjectKind::Backlog | ObjectKind::Barred => &["backlogs"],
         // Internal records, such as favorites and paused sinks, which `/api/settings` does not
         // expose.
-        Kind::Setting if key.id.starts_with('.') => &[],
-        Kind::Setting => &["settings"],
+        ObjectKind::Setting if key.id.starts_with('.') => &[],
+        ObjectKind::Setting => &["settings"],
     }
 }
 
@@ -123,8 +126,8 @@ pub(crate) async fn confine(
 /// Returns the source or sink whose stored secrets a discovery request would connect with.
 fn discovered_connection(route: &ApiRoute, call: &ApiRequest) -> Option<ObjectKey> {
     let kind = match (route.area(), call.path_param("direction")) {
-        ("connectors", "source") => Kind::Source,
-        ("connectors", "sink") => Kind::Sink,
+        ("connectors", "source") => ObjectKind::Source,
+        ("connectors", "sink") => ObjectKind::Sink,
         _ => return None,
     };
     Some(ObjectKey::new(kind, call.body.get("id")?.as_str()?))

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency,
     registry::{self, AccessRole, User, UserSession},
 };
 use hyper::{StatusCode, header::SET_COOKIE};
@@ -153,7 +153,10 @@ async fn retry_locked_out(
     let store = shared.registry.store();
     // Read locally, because attempts during a lockout are unlimited and must stay cheap.
     let object = store
-        .get(&ObjectKey::new(Kind::User, name), ReadConsistency::Local)
+        .get(
+            &ObjectKey::new(ObjectKind::User, name),
+            ReadConsistency::Local,
+        )
         .await;
     let object = object.ok().flatten();
     let user = object.and_then(|object| serde_json::from_slice::<User>(&object.document).ok());

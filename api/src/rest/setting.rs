@@ -4,7 +4,7 @@ mod destination;
 
 use std::sync::Arc;
 
-use hermod_storage::{Kind, ObjectKey, ObjectPrecondition, registry::RegistryEntity};
+use hermod_storage::{ObjectKey, ObjectKind, ObjectPrecondition, registry::RegistryEntity};
 use serde_json::Value;
 
 use super::{
@@ -44,7 +44,7 @@ async fn find_public(
     if name.starts_with('.') {
         return Ok(None);
     }
-    Ok(shared.registry.find(Kind::Setting, name).await?)
+    Ok(shared.registry.find(ObjectKind::Setting, name).await?)
 }
 
 pub(crate) async fn read(
@@ -154,7 +154,7 @@ pub(crate) async fn save(
         reject_misspelled(name)?;
     }
     let stored = old.as_ref().and_then(|entity| entity.document.get("value"));
-    let owner = ObjectKey::new(Kind::Setting, name);
+    let owner = ObjectKey::new(ObjectKind::Setting, name);
     let requested = request.value.clone();
     let value = if name == AccessPolicy::SETTING {
         let policy = AccessPolicy::parse(&request.value);

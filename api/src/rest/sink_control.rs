@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_storage::{
-    Kind, ObjectPrecondition,
+    ObjectKind, ObjectPrecondition,
     registry::{AuditAction, ConnectorReferences, RegistryError},
 };
 use serde_json::{Map, Value, json};
@@ -23,10 +23,10 @@ const MAX_ATTEMPTS: usize = 5;
 
 /// Checks that the workflow has the sink.
 async fn ensure_sink_exists(shared: &ApiContext, call: &ApiRequest) -> Result<(), HttpProblem> {
-    let entity = shared.registry.get(Kind::Workflow, call.id()).await?;
+    let entity = shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let sink = call.path_param("sink");
     let keys = ConnectorReferences::of(&entity.document).keys();
-    let mut sinks = keys.iter().filter(|key| key.kind == Kind::Sink);
+    let mut sinks = keys.iter().filter(|key| key.kind == ObjectKind::Sink);
     if sinks.any(|key| *key.id == *sink) {
         return Ok(());
     }
@@ -65,7 +65,7 @@ async fn set_paused(
         "sink.resume"
     };
     for _ in 0..MAX_ATTEMPTS {
-        let current = shared.registry.latest(Kind::Setting, &name).await?;
+        let current = shared.registry.latest(ObjectKind::Setting, &name).await?;
         let value = current
             .as_ref()
             .and_then(|entity| entity.document.get("value"));

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use hermod_storage::{Kind, registry::AccessRole};
+use hermod_storage::{ObjectKind, registry::AccessRole};
 use tokio::time::Instant;
 
 use super::{
@@ -35,7 +35,7 @@ pub(crate) async fn open(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let workflow = call.id().to_owned();
-    shared.registry.get(Kind::Workflow, &workflow).await?;
+    shared.registry.get(ObjectKind::Workflow, &workflow).await?;
     let mut query = TapQuery {
         viewer: uuid::Uuid::new_v4().simple().to_string(),
         edge: call.query_param("edge").unwrap_or_default().to_owned(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use hermod_storage::{
-    Kind, Revision,
+    ObjectKind, Revision,
     registry::{self, User},
 };
 
@@ -46,7 +46,7 @@ pub(crate) async fn list(
 }
 
 async fn load_view(shared: &ApiContext, id: &str) -> Result<(UserView, Revision), HttpProblem> {
-    let entity = shared.registry.get(Kind::User, id).await?;
+    let entity = shared.registry.get(ObjectKind::User, id).await?;
     let Some((version, user)) = shared.registry.user(id).await? else {
         return Err(not_found("there is no such user"));
     };

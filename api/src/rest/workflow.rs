@@ -11,7 +11,7 @@ use std::{
 
 use hermod_sdk::SourceCommand;
 use hermod_storage::{
-    Kind, Lease, ObjectPrecondition, ReadConsistency,
+    Lease, ObjectKind, ObjectPrecondition, ReadConsistency,
     registry::{
         DRAINING, RegistryEntity, WORKER_TTL_MS, WorkerRecord, WorkflowVersionRecord,
         WorkflowWrite, workflow_id_from_lease, workflow_lease_name,
@@ -172,7 +172,7 @@ pub(crate) async fn list(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let page = list_filtered(&shared, Kind::Workflow, &call).await?;
+    let page = list_filtered(&shared, ObjectKind::Workflow, &call).await?;
     let ids: Vec<_> = page.data.iter().map(|entity| &*entity.id).collect();
     let mut context = WorkflowViewContext::for_workflows(&shared, &ids).await?;
     context.redact_for(&call);
@@ -184,7 +184,7 @@ async fn load_view(
     call: &ApiRequest,
     id: &str,
 ) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
-    let entity = shared.registry.get(Kind::Workflow, id).await?;
+    let entity = shared.registry.get(ObjectKind::Workflow, id).await?;
     let mut context = WorkflowViewContext::for_workflows(shared, &[id]).await?;
     context.redact_for(call);
     Ok((context.view(&entity), entity))
@@ -248,7 +248,7 @@ pub(crate) async fn update(
     mut call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = call.id().to_owned();
-    shared.registry.get(Kind::Workflow, &id).await?;
+    shared.registry.get(ObjectKind::Workflow, &id).await?;
     let mut document = strip_read_only(call.take_object());
     ensure_same_id(&document, &id)?;
     document.insert("id".to_owned(), id.as_str().into());
@@ -268,7 +268,7 @@ pub(crate) async fn delete(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = call.id();
-    let entity = shared.registry.get(Kind::Workflow, id).await?;
+    let entity = shared.registry.get(ObjectKind::Workflow, id).await?;
     if !entity.is("active") {
         if !wait_until_stopped(&shared, id).await? {
             return Err(conflict(format!(
@@ -345,7 +345,11 @@ pub(crate) async fn start(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let id = call.id();
-    let mut document = shared.registry.get(Kind::Workflow, id).await?.document;
+    let mut document = shared
+        .registry
+        .get(ObjectKind::Workflow, id)
+        .await?
+        .document;
     document.insert("active".to_owned(), true.into());
     reject_errors(stored_findings(&shared, &document).await?)?;
     let _claim = claim_endpoints(&shared, &document).await?;
@@ -383,7 +387,7 @@ pub(crate) async fn validate_saved(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    let entity = shared.registry.get(Kind::Workflow, call.id()).await?;
+    let entity = shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let mut problems = stored_findings(&shared, &entity.document).await?;
     problems.extend(endpoint_conflicts(&shared, &entity.document).await?);
     Ok(validation_response(problems))
@@ -426,7 +430,7 @@ pub(crate) async fn status(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     match shared.platform.workflows.status(call.id()).await? {
         Some(status) => Ok(ApiResponse::json(&redact_for_caller(&call, status))),
         None => Err(not_found("the workflow has not run yet")),
@@ -447,7 +451,7 @@ pub(crate) async fn snapshot(
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
     let SnapshotRequest { tables } = call.body()?;
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let audit = call
         .audit("workflow.snapshot")
         .with("tables", tables.join(", "));
@@ -480,7 +484,7 @@ pub(crate) async fn versions(
     shared: Arc<ApiContext>,
     call: ApiRequest,
 ) -> Result<ApiResponse, HttpProblem> {
-    shared.registry.get(Kind::Workflow, call.id()).await?;
+    shared.registry.get(ObjectKind::Workflow, call.id()).await?;
     let versions = shared.registry.versions(call.id()).await?.into_iter();
     let data = versions
         .map(|version| version_view(version, false))

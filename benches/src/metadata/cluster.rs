@@ -4,8 +4,8 @@ use std::{path::Path, sync::Arc};
 
 use anyhow::{Context as _, ensure};
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore, ReadConsistency,
-    Store, StoreOperation, StoreRole, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore,
+    ReadConsistency, Store, StoreOperation, StoreRole, StoreTransaction,
     channel::{NodeTlsIdentity, RpcConnectionPool, RpcListener, RpcRouter, RpcTopic},
 };
 use tokio::task::JoinSet;
@@ -63,7 +63,7 @@ impl RaftBenchCluster {
     pub(super) async fn check(&self, last: &[u64]) -> anyhow::Result<()> {
         for (index, number) in last.iter().enumerate() {
             let node = &self.nodes[(index + 1) % NODES];
-            let key = ObjectKey::new(Kind::Setting, key(index));
+            let key = ObjectKey::new(ObjectKind::Setting, key(index));
             let object = node.get(&key, ReadConsistency::Latest).await?;
             let object = object.context("a written key is missing")?;
             ensure!(
@@ -90,7 +90,7 @@ pub(super) struct RaftPutClient(Arc<RaftStore>);
 
 impl PutClient for RaftPutClient {
     async fn put(&mut self, key: &str, number: u64) -> anyhow::Result<()> {
-        let (key, document) = (ObjectKey::new(Kind::Setting, key), document(number));
+        let (key, document) = (ObjectKey::new(ObjectKind::Setting, key), document(number));
         let put = StoreTransaction::new().put(key, ObjectPrecondition::Any, document);
         let responses = self.0.submit(vec![StoreOperation::Commit(put)]).await?;
         ensure!(

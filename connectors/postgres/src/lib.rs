@@ -14,6 +14,7 @@
 )]
 
 mod client;
+mod compat;
 mod config;
 mod error;
 mod name;

@@ -30,7 +30,7 @@ pub struct BufferBacklog {
 
 impl BufferBacklog {
     /// Returns whether another owner has fenced the buffer.
-    pub fn is_set_aside(&self) -> bool {
+    pub fn is_orphaned(&self) -> bool {
         self.scope != self.workflow
     }
 

@@ -55,7 +55,7 @@ impl DeadLetter {
     }
 
     /// Returns the total number of attempts across all replays.
-    pub fn attempts_in_all(&self) -> u32 {
+    pub fn total_attempts(&self) -> u32 {
         let previous = self.replay_of.map_or(0, |previous| previous.attempts);
         previous.saturating_add(self.attempts)
     }
@@ -86,7 +86,7 @@ impl DeadLetterQueue {
     ///
     /// # Errors
     /// See [`Self::replay_offline`].
-    pub async fn replay_offline_saying(
+    pub async fn replay_offline_with_payloads(
         &self,
         overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {

@@ -197,7 +197,7 @@ impl Workflow {
     ///
     /// # Errors
     /// Fails if the log rejects the write, in which case nothing is appended.
-    pub async fn send_again(
+    pub async fn resend(
         &self,
         log: &Log,
         request: &ResendRequest,

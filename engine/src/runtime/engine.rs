@@ -187,7 +187,7 @@ impl Engine {
     ///
     /// # Errors
     /// See [`Engine::start`].
-    pub async fn drain_stranded(
+    pub async fn drain_orphaned(
         &self,
         mut plan: WorkflowPlan,
         scope: &str,
@@ -215,7 +215,7 @@ impl Engine {
     ///
     /// # Errors
     /// Returns [`StartError::Running`] or a log error.
-    pub async fn set_aside(
+    pub async fn retire_if_fenced(
         &self,
         workflow: &str,
         store: &str,
@@ -245,7 +245,7 @@ impl Engine {
     ///
     /// # Errors
     /// Returns [`StartError::Running`] while the buffer is being drained, or a log error.
-    pub async fn discard_stranded(&self, scope: &str) -> Result<(), StartError> {
+    pub async fn discard_orphaned(&self, scope: &str) -> Result<(), StartError> {
         let Some(log) = self.log() else { return Ok(()) };
         self.ensure_not_running(scope)?;
         if !scope.contains('~') {

@@ -53,7 +53,11 @@ pub(super) fn source_ids(draft: &DraftGraph) -> HashSet<String> {
 impl SinkPlan {
     /// Creates the plan entry for a source that `lookup` steps refer to. It is listed after the
     /// sinks, and no messages are written to it or read from it.
-    pub fn asked(id: impl Into<Text>, kind: &'static str, source: Arc<dyn SourceFactory>) -> Self {
+    pub fn for_lookup(
+        id: impl Into<Text>,
+        kind: &'static str,
+        source: Arc<dyn SourceFactory>,
+    ) -> Self {
         Self {
             id: id.into(),
             kind: LOOKUP_SOURCE_KIND,

@@ -53,7 +53,7 @@ pub struct FieldCountMismatch {
 
 impl CsvColumns {
     /// Reads the column names from a header record.
-    pub fn of_header(
+    pub fn from_header(
         record: &[u8],
         open_quote: Option<usize>,
         detected: &DetectedFormat,
@@ -84,7 +84,7 @@ impl CsvColumns {
     }
 
     /// Uses the configured column names.
-    pub fn told(options: &RecordOptions) -> Self {
+    pub fn configured(options: &RecordOptions) -> Self {
         Self {
             numbered: options.columns.is_empty(),
             unescape_formulas: options.guarded_formulas,

@@ -80,7 +80,7 @@ impl DetectedFormat {
 
     /// Returns this format with detected values overridden by the configured options.
     #[must_use]
-    pub fn overruled(self, options: &RecordOptions) -> Self {
+    pub fn with_overrides(self, options: &RecordOptions) -> Self {
         let (separator, spaced) = match options.separator {
             Some((ch, spaced)) => ((ch != ',').then_some(ch), spaced),
             None => (self.separator, self.spaced),

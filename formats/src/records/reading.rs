@@ -74,7 +74,7 @@ impl RecordParser {
     }
 
     /// Reads the header from the start of a file when resuming at a later position.
-    pub fn pass_beginning(
+    pub fn skip_preamble(
         &mut self,
         mut text: impl PrefixReader,
         record_bytes_max: usize,

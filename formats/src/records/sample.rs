@@ -344,7 +344,7 @@ impl DetectedFormat {
     }
 
     /// Returns whether the first non-blank line is valid JSON, ignoring truncation.
-    pub fn begins_as_json(&self, sample: &InputSample) -> bool {
+    pub fn starts_as_json(&self, sample: &InputSample) -> bool {
         let text = encoding::to_utf8(&sample.bytes, self.encoding.unwrap_or(UTF_8));
         let text = text
             .strip_prefix(UTF8_BOM)

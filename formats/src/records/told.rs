@@ -62,7 +62,7 @@ pub struct FormatNames {
 impl RecordOptions {
     /// Creates options that set only the record format, using the format names of
     /// [`FORMATS`](crate::FORMATS).
-    pub fn nothing(format: RecordFormat) -> Self {
+    pub fn unset(format: RecordFormat) -> Self {
         Self {
             format,
             separator: None,

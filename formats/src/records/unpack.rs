@@ -85,7 +85,7 @@ impl StreamDecompressor {
 
     /// Decompresses `compressed`, appending at most about [`TEXT_BYTES`] to `text`. Returns the
     /// number of input bytes consumed.
-    pub fn unpack(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
+    pub fn decompress_chunk(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         match &mut self.0 {
             DecompressorKind::Gzip(gzip) => gzip.decompress(compressed, text),
             DecompressorKind::Zstd(zstd) => zstd.decompress(compressed, text),

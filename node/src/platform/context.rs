@@ -10,7 +10,7 @@ use std::{
 use hermod_api::platform::ConnectorDirection;
 use hermod_engine::{Engine, TaskGroup};
 use hermod_storage::{
-    Kind, Lease, LeaseOwner, ObjectKey, ReadConsistency, Store, StoreKey,
+    Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Store, StoreKey,
     registry::MetadataRegistry,
 };
 use hermod_wal::Log;
@@ -179,7 +179,7 @@ impl PlatformContext {
 
     /// Decrypts the secrets in a bundle.
     pub(super) fn decrypt_bundle(&self, mut bundle: Value) -> Result<Value, String> {
-        for (side, kind) in [("sources", Kind::Source), ("sinks", Kind::Sink)] {
+        for (side, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
             let parts = bundle.get_mut(side).and_then(Value::as_array_mut);
             for part in parts.into_iter().flatten() {
                 let id = part.get("id").and_then(Value::as_str).unwrap_or_default();

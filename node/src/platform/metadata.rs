@@ -24,8 +24,8 @@ use bytes::Bytes;
 use hermod_api::ErrorCode;
 use hermod_engine::TaskGroup;
 use hermod_storage::{
-    IDENTITY, Kind, ObjectKey, RaftError, RaftStore, ReadConsistency, SqlStore, SqliteStore, Store,
-    StoreError, StoreKey,
+    IDENTITY, ObjectKey, ObjectKind, RaftError, RaftStore, ReadConsistency, SqlStore, SqliteStore,
+    Store, StoreError, StoreKey,
     channel::{RpcChannel, RpcConnectionPool, RpcError, RpcRequest, RpcRouter},
     mask_connection_string,
     registry::{MetadataRegistry, RegistryEntity},
@@ -332,7 +332,7 @@ impl NodeMetadata {
         }
         // A store that was moved or re-created keeps its identity, so that the node's log still
         // matches it.
-        let key = ObjectKey::new(Kind::Setting, IDENTITY);
+        let key = ObjectKey::new(ObjectKind::Setting, IDENTITY);
         let identity = self
             .store
             .get(&key, ReadConsistency::Local)

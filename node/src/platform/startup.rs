@@ -4,7 +4,7 @@
 use std::{path::Path, time::Duration};
 
 use hermod_api::SetupOffer;
-use hermod_storage::Kind;
+use hermod_storage::ObjectKind;
 
 use super::{context::PlatformContext, services::handler::NodeRequestHandler};
 use crate::{
@@ -24,13 +24,13 @@ pub(super) async fn wait_for_workflows(
     let deadline = tokio::time::Instant::now() + START_TIMEOUT;
     for id in ids {
         while tokio::time::Instant::now() < deadline {
-            let found = core.registry().find(Kind::Workflow, id).await;
+            let found = core.registry().find(ObjectKind::Workflow, id).await;
             let stopped =
                 found.is_ok_and(|entity| entity.is_none_or(|entity| !entity.is("active")));
             // Workflows that run or failed here have a local status; completed ones have one in the
             // store.
             let is_local = handler.status(id).is_some();
-            let status = core.registry().find(Kind::Status, id).await;
+            let status = core.registry().find(ObjectKind::Status, id).await;
             let ended = status
                 .is_ok_and(|status| status.is_some_and(|s| s.text("state") == Some("completed")));
             let lease = core.lease(id).await;

@@ -64,7 +64,7 @@ impl FieldPath {
 
     /// Returns whether the path contains `*`, which matches all elements of an array or all fields
     /// of an object.
-    pub fn is_many(&self) -> bool {
+    pub fn has_wildcard(&self) -> bool {
         self.has_wildcard
     }
 

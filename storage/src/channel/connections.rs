@@ -47,7 +47,7 @@ impl RpcConnectionPool {
     }
 
     /// Creates a pool that connects through a custom dialer.
-    pub fn dialled_by(identity: &NodeTlsIdentity, dial: Arc<dyn PeerDialer>) -> Self {
+    pub fn with_dialer(identity: &NodeTlsIdentity, dial: Arc<dyn PeerDialer>) -> Self {
         Self {
             identity: identity.clone(),
             dial,

@@ -1,6 +1,10 @@
 //! Bootstrapping a Raft group and joining an existing one. A mistake here causes a split brain.
 
-use std::{collections::BTreeMap, sync::Arc, sync::atomic::Ordering, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use openraft::error::{InitializeError, RaftError as CoreError};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -11,7 +15,7 @@ use super::{
     membership,
     node::{KnownLeader, RaftNode},
     rpc::{RaftHello, RaftMembershipRequest, RaftMembershipResponse},
-    types::RaftPeer,
+    type_config::RaftPeer,
 };
 use crate::channel::RpcTopic;
 

@@ -9,7 +9,7 @@ use super::{
     handler, membership,
     node::{KnownLeader, RaftNode},
     rpc::RaftHello,
-    types::RaftVote,
+    type_config::RaftVote,
 };
 use crate::channel::RpcTopic;
 

@@ -14,7 +14,7 @@ use super::{
     RaftStore, codec, identity, membership, network,
     node::RaftNode,
     rpc::{RaftHello, RaftMembershipRequest, RaftPingResult},
-    types::{Group, RaftCommand},
+    type_config::{Group, RaftCommand},
 };
 use crate::channel::{RpcAuthorizer, RpcHandler, RpcRequest, RpcTopic};
 

@@ -10,7 +10,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{RaftError, codec, state_machine, types::RaftPeer};
+use super::{RaftError, codec, state_machine, type_config::RaftPeer};
 
 const FILE: &str = "identity";
 

@@ -28,7 +28,7 @@ use tokio::sync::watch;
 
 use super::{
     RaftError, codec,
-    types::{Group, RaftLogEntry, RaftLogId, RaftStorageIoError, RaftVote, next_index},
+    type_config::{Group, RaftLogEntry, RaftLogId, RaftStorageIoError, RaftVote, next_index},
 };
 
 /// The stream that holds the entries. An entry's sequence number is its Raft index.

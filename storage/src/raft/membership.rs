@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::{
     node::{KnownLeader, RaftNode},
     rpc::{RaftMembershipRequest, RaftMembershipResponse},
-    types::{Group, RaftPeer, next_index},
+    type_config::{Group, RaftPeer, next_index},
 };
 use crate::channel::RpcTopic;
 

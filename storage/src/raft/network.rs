@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 use super::{
     rpc::{RaftAppendResult, RaftInstallResult, RaftRpcClient, RaftVoteResult},
-    types::{Group, RaftPeer},
+    type_config::{Group, RaftPeer},
 };
 use crate::channel::{RpcChannel, RpcError, RpcTopic};
 

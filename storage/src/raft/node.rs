@@ -26,7 +26,7 @@ use super::{
     reads::ReadBarrier,
     rpc::RaftRpcClient,
     state_machine::MetadataStateMachine,
-    types::{Group, RaftCoreMetrics, RaftPeer, RaftVote},
+    type_config::{Group, RaftCoreMetrics, RaftPeer, RaftVote},
 };
 use crate::{
     StoreHealth, StoreRole,

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
-use super::{state_machine::ApplyHook, types::RaftPeer};
+use super::{state_machine::ApplyHook, type_config::RaftPeer};
 use crate::{channel::RpcChannel, memory};
 
 /// Timeouts that determine how quickly members detect a failure.

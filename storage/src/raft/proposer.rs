@@ -16,7 +16,7 @@ use super::{
     node::{KnownLeader, PARTITIONED_REASON, RaftNode},
     rpc::RaftSubmitResponse,
     serials,
-    types::{RaftCommand, RaftCommandOutcome, RaftProposal},
+    type_config::{RaftCommand, RaftCommandOutcome, RaftProposal},
 };
 use crate::{
     OperationOutcome, StoreError, StoreErrorKind, StoreOperation, channel::RpcTopic, memory,

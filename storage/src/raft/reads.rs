@@ -14,7 +14,7 @@ use tokio::{
 use super::{
     node::{KnownLeader, PARTITIONED_REASON, RaftNode},
     rpc::ReadIndexResponse,
-    types::{RaftProposal, next_index},
+    type_config::{RaftProposal, next_index},
 };
 use crate::{StoreError, StoreErrorKind, channel::RpcTopic};
 

@@ -25,11 +25,11 @@ use super::{
     identity::{self, RaftIdentityFile, RaftIdentityRecord},
     log::{RaftLogStore, STREAM},
     state_machine::{self, MetadataStateMachine},
-    types::{RaftLogEntry, RaftLogId, RaftPeer, RaftProposal, RaftVote, next_index},
+    type_config::{RaftLogEntry, RaftLogId, RaftPeer, RaftProposal, RaftVote, next_index},
 };
 use crate::{
-    EncryptionError, IDENTITY, Kind, MetadataState, ObjectChange, ObjectKey, ObjectPrecondition,
-    Revision, StoreOperation, StoreTransaction,
+    EncryptionError, IDENTITY, MetadataState, ObjectChange, ObjectKey, ObjectKind,
+    ObjectPrecondition, Revision, StoreOperation, StoreTransaction,
 };
 
 /// The result of a repair.
@@ -117,7 +117,7 @@ impl RaftStore {
     ///
     /// # Durability
     /// See [`repair`](Self::repair).
-    pub async fn found(
+    pub async fn bootstrap(
         to: &Path,
         (name, node): (&str, Option<u64>),
         state: &MetadataState,
@@ -266,7 +266,7 @@ impl RaftRepairSession {
         let name = json!({"store": format!("raft {:016x}", self.identity.cluster)}).to_string();
         // A store that was migrated here already has its identity set.
         let put = StoreTransaction::new().put(
-            ObjectKey::new(Kind::Setting, IDENTITY),
+            ObjectKey::new(ObjectKind::Setting, IDENTITY),
             ObjectPrecondition::Absent,
             name,
         );

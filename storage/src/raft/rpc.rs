@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use super::{
     codec,
     identity::FoundingMember,
-    types::{RaftCommandOutcome, RaftPeer},
+    type_config::{RaftCommandOutcome, RaftPeer},
 };
 use crate::channel::{RpcChannel, RpcError, RpcRequest, RpcTopic};
 

@@ -26,16 +26,17 @@ use tokio::sync::watch;
 use super::{
     RaftError,
     log::RaftLogStore,
-    types::{
+    type_config::{
         Group, RaftCommandOutcome, RaftEntryOutcomes, RaftLogEntry, RaftLogId, RaftMembership,
         RaftProposal, RaftSnapshotMeta, RaftStorageError, RaftStorageIoError, next_index,
     },
 };
 use crate::{MetadataState, Revision, StoreChangeFeed, StoreEvent, StoreOperation};
-pub(crate) use dedup::DEDUP_WINDOW;
 use dedup::DedupCache;
-pub(crate) use snapshot::sync_dir;
 use snapshot::{RaftSnapshotError, RaftSnapshotStore};
+
+pub(crate) use dedup::DEDUP_WINDOW;
+pub(crate) use snapshot::sync_dir;
 
 /// Retry interval while the disk is full.
 const DISK_FULL_RETRY_INTERVAL: Duration = Duration::from_secs(1);

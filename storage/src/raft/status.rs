@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     RaftStore, membership,
     rpc::{RaftMembershipRequest, RaftMembershipResponse},
-    types::RaftPeer,
+    type_config::RaftPeer,
 };
 use crate::{StoreError, StoreErrorKind, StoreRole};
 

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::{node::RaftNode, types::RaftCoreMetrics};
+use super::{node::RaftNode, type_config::RaftCoreMetrics};
 
 /// Interval between checks of the log's size.
 const COMPACTION_INTERVAL: Duration = Duration::from_millis(500);

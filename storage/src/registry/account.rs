@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{AuditAction, MetadataRegistry, RegistryError, credentials, decode, encode, session};
 use crate::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
+    StoreTransaction,
 };
 
 /// A user's role. Each role includes the permissions of those before it.
@@ -88,7 +89,7 @@ pub struct User {
 
 impl User {
     /// Returns whether the user is an enabled administrator.
-    pub fn administers(&self) -> bool {
+    pub fn is_active_administrator(&self) -> bool {
         self.role == AccessRole::Administrator && !self.disabled
     }
 
@@ -119,19 +120,21 @@ pub enum AdministratorRecovery {
 /// Key of the marker object that is written when the first administrator is created and whenever
 /// one is removed.
 pub(super) fn administrators_marker() -> ObjectKey {
-    ObjectKey::new(Kind::Setting, ".administrators")
+    ObjectKey::new(ObjectKind::Setting, ".administrators")
 }
 
 impl MetadataRegistry {
     /// Returns a user and the version of their object.
     pub async fn user(&self, username: &str) -> Result<Option<(Revision, User)>, RegistryError> {
-        let object = self.object(&ObjectKey::new(Kind::User, username)).await?;
+        let object = self
+            .object(&ObjectKey::new(ObjectKind::User, username))
+            .await?;
         object.as_ref().map(decode_user).transpose()
     }
 
     /// Returns all users, ordered by name.
     pub async fn users(&self) -> Result<Vec<(StoreObject, User)>, RegistryError> {
-        let objects = self.all(Kind::User).await?;
+        let objects = self.all(ObjectKind::User).await?;
         let read = |object: StoreObject| {
             let user = decode(&object)?;
             Ok((object, user))
@@ -148,12 +151,12 @@ impl MetadataRegistry {
     ///
     /// # Errors
     /// [`RegistryError::SetUp`] if one has already been created, even under concurrent attempts.
-    pub async fn make_first_administrator(
+    pub async fn create_first_administrator(
         &self,
         user: &User,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let key = ObjectKey::new(ObjectKind::User, user.username.as_str());
         let transaction = StoreTransaction::new()
             .put(administrators_marker(), ObjectPrecondition::Absent, "{}")
             .put(key.clone(), ObjectPrecondition::Absent, encode(user))
@@ -171,7 +174,7 @@ impl MetadataRegistry {
         user: &User,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let key = ObjectKey::new(ObjectKind::User, user.username.as_str());
         let transaction = StoreTransaction::new()
             .put(key.clone(), ObjectPrecondition::Absent, encode(user))
             // An interrupted sign-in on an earlier release may have left a stale link to this
@@ -195,7 +198,7 @@ impl MetadataRegistry {
         password: PasswordHash,
         audit: &AuditAction,
     ) -> Result<AdministratorRecovery, RegistryError> {
-        let key = ObjectKey::new(Kind::User, username);
+        let key = ObjectKey::new(ObjectKind::User, username);
         let mut user = User {
             username: username.to_owned(),
             full_name: String::new(),
@@ -264,7 +267,7 @@ impl MetadataRegistry {
         keep: Option<&str>,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let key = ObjectKey::new(ObjectKind::User, user.username.as_str());
         let mut transaction = StoreTransaction::new()
             .put(
                 key.clone(),
@@ -297,7 +300,7 @@ impl MetadataRegistry {
         expect: Revision,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::User, username);
+        let key = ObjectKey::new(ObjectKind::User, username);
         let transaction = StoreTransaction::new()
             .delete(key.clone(), ObjectPrecondition::Version(expect))
             .record(audit.draft(&key));
@@ -308,8 +311,10 @@ impl MetadataRegistry {
             .await?;
         for (id, token) in self.tokens().await? {
             if token.user == username {
-                transaction =
-                    transaction.delete(ObjectKey::new(Kind::Token, id), ObjectPrecondition::Any);
+                transaction = transaction.delete(
+                    ObjectKey::new(ObjectKind::Token, id),
+                    ObjectPrecondition::Any,
+                );
             }
         }
         transaction = transaction.delete(super::favourite::key(username), ObjectPrecondition::Any);
@@ -333,7 +338,10 @@ impl MetadataRegistry {
             .await?;
         let mut others = 0;
         let mut administers = false;
-        for object in self.below(Kind::User, "", ReadConsistency::Latest).await? {
+        for object in self
+            .below(ObjectKind::User, "", ReadConsistency::Latest)
+            .await?
+        {
             let user: User = decode(&object)?;
             if user.administers() {
                 administers |= user.username == username;
@@ -359,8 +367,8 @@ impl MetadataRegistry {
         transaction: StoreTransaction,
     ) -> Result<Revision, RegistryError> {
         match self.commit(transaction).await {
-            Err(RegistryError::Conflict { key, .. }) if key.kind != Kind::User => Err(
-                RegistryError::Contended(ObjectKey::new(Kind::User, username)),
+            Err(RegistryError::Conflict { key, .. }) if key.kind != ObjectKind::User => Err(
+                RegistryError::Contended(ObjectKey::new(ObjectKind::User, username)),
             ),
             done => done,
         }

@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 
 use super::{MetadataRegistry, RegistryError, decode, encode};
 use crate::{
-    AuditEntry, AuditEntryDraft, AuditQuery, Kind, ObjectKey, OperationOutcome, ReadConsistency,
-    Revision, StoreOperation, StoreTransaction,
+    AuditEntry, AuditEntryDraft, AuditQuery, ObjectKey, ObjectKind, OperationOutcome,
+    ReadConsistency, Revision, StoreOperation, StoreTransaction,
 };
 
 /// Name of the setting that selects the sink the audit log is exported to.
@@ -87,7 +87,7 @@ pub struct AuditExportCursor {
 impl AuditExportCursor {
     /// Returns the key under which the cursor is stored.
     pub fn key() -> ObjectKey {
-        ObjectKey::new(Kind::Setting, ".audit-copied")
+        ObjectKey::new(ObjectKind::Setting, ".audit-copied")
     }
 }
 
@@ -103,7 +103,7 @@ impl MetadataRegistry {
 
     /// Returns the first entry that has not been exported, if an export is configured.
     async fn first_unexported(&self) -> Result<Option<u64>, RegistryError> {
-        let Some(setting) = self.latest(Kind::Setting, AUDIT_SINK).await? else {
+        let Some(setting) = self.latest(ObjectKind::Setting, AUDIT_SINK).await? else {
             return Ok(None);
         };
         let copied = self.copied().await?;
@@ -123,7 +123,7 @@ impl MetadataRegistry {
 
     /// Removes the entries before a sequence number, and records that in a new entry. Entries that
     /// have not been exported yet are kept.
-    pub async fn trim_journal(
+    pub async fn trim_audit_log(
         &self,
         first: u64,
         audit: &AuditAction,

@@ -6,21 +6,26 @@ use super::{
     AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode, group,
     workflow::ConnectorReferences,
 };
-use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
+use crate::{
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
+};
 
 /// Returns the key of the marker object that is written whenever a workflow starts to reference a
 /// source or sink.
 ///
 /// Without it, a workflow could add a reference between the check for references and the deletion.
 pub(super) fn usage_marker(key: &ObjectKey) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!(".uses/{}/{}", key.kind, key.id))
+    ObjectKey::new(
+        ObjectKind::Setting,
+        format!(".uses/{}/{}", key.kind, key.id),
+    )
 }
 
 impl MetadataRegistry {
     /// Creates or updates a source or sink.
     pub async fn save_connection(
         &self,
-        kind: Kind,
+        kind: ObjectKind,
         id: &str,
         mut document: Map<String, Value>,
         expect: ObjectPrecondition,
@@ -46,7 +51,7 @@ impl MetadataRegistry {
     /// [`RegistryError::InUse`] with the workflows or sinks that reference it.
     pub async fn delete_connection(
         &self,
-        kind: Kind,
+        kind: ObjectKind,
         id: &str,
         expect: ObjectPrecondition,
         audit: &AuditAction,
@@ -91,11 +96,11 @@ impl MetadataRegistry {
         let groups = group::groups_referencing(self, key).await?;
         let groups = groups
             .iter()
-            .map(|id| ObjectKey::new(Kind::Sink, id.as_str()));
+            .map(|id| ObjectKey::new(ObjectKind::Sink, id.as_str()));
         let keys: Vec<ObjectKey> = groups.chain([key.clone()]).collect();
         let mut users = Vec::new();
         for object in self
-            .below(Kind::Workflow, "", ReadConsistency::Latest)
+            .below(ObjectKind::Workflow, "", ReadConsistency::Latest)
             .await?
         {
             let entity = RegistryEntity::read(&object)?;

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{AuditAction, MetadataRegistry, RegistryError, User, decode, encode};
-use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
+use crate::{
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
+};
 
 /// Prefix of the settings that link a user name to an [`ExternalIdentity`].
 const IDENTITY_PREFIX: &str = ".identity/";
@@ -35,12 +37,12 @@ pub struct ExternalIdentity {
 
 /// Returns the key under which a user's second factor is stored.
 pub fn second_factor_key(user: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!(".second-factor/{user}"))
+    ObjectKey::new(ObjectKind::Setting, format!(".second-factor/{user}"))
 }
 
 /// Returns the key under which a user's external identity is stored.
 pub(super) fn identity_key(user: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!("{IDENTITY_PREFIX}{user}"))
+    ObjectKey::new(ObjectKind::Setting, format!("{IDENTITY_PREFIX}{user}"))
 }
 
 /// Adds deletes for a user's second factor and external identity to `transaction`.
@@ -75,7 +77,7 @@ impl MetadataRegistry {
         let mut transaction =
             StoreTransaction::new().put(second_factor_key(user), expect, encode(factor));
         if let Some(audit) = audit {
-            transaction = transaction.record(audit.draft(&ObjectKey::new(Kind::User, user)));
+            transaction = transaction.record(audit.draft(&ObjectKey::new(ObjectKind::User, user)));
         }
         self.commit(transaction).await
     }
@@ -88,7 +90,7 @@ impl MetadataRegistry {
     ) -> Result<Revision, RegistryError> {
         let transaction = StoreTransaction::new()
             .delete(second_factor_key(user), ObjectPrecondition::Any)
-            .record(audit.draft(&ObjectKey::new(Kind::User, user)));
+            .record(audit.draft(&ObjectKey::new(ObjectKind::User, user)));
         self.commit(transaction).await
     }
 
@@ -110,7 +112,11 @@ impl MetadataRegistry {
     ) -> Result<Vec<(Revision, User)>, RegistryError> {
         let mut users = Vec::new();
         for link in self
-            .below(Kind::Setting, IDENTITY_PREFIX, ReadConsistency::Latest)
+            .below(
+                ObjectKind::Setting,
+                IDENTITY_PREFIX,
+                ReadConsistency::Latest,
+            )
             .await?
         {
             if decode::<ExternalIdentity>(&link)? == *identity {
@@ -119,7 +125,7 @@ impl MetadataRegistry {
                     .id
                     .strip_prefix(IDENTITY_PREFIX)
                     .unwrap_or_default();
-                let key = ObjectKey::new(Kind::User, name);
+                let key = ObjectKey::new(ObjectKind::User, name);
                 users.extend(self.store.get(&key, ReadConsistency::Latest).await?);
             }
         }
@@ -138,7 +144,7 @@ impl MetadataRegistry {
         identity: &ExternalIdentity,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let key = ObjectKey::new(ObjectKind::User, user.username.as_str());
         let transaction = StoreTransaction::new()
             .put(key.clone(), ObjectPrecondition::Absent, encode(user))
             .put(

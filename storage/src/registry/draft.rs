@@ -4,12 +4,13 @@ use serde_json::{Map, Value};
 
 use super::{DRAFTS_MAX, MetadataRegistry, RegistryEntity, RegistryError, encode};
 use crate::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
+    StoreTransaction,
 };
 
 /// Returns the key of a user's draft of a workflow. Neither name contains a `/`.
 pub fn draft_key(user: &str, workflow: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Draft, format!("{user}/{workflow}"))
+    ObjectKey::new(ObjectKind::Draft, format!("{user}/{workflow}"))
 }
 
 impl MetadataRegistry {
@@ -29,7 +30,8 @@ impl MetadataRegistry {
         user: &str,
         read: ReadConsistency,
     ) -> Result<Vec<StoreObject>, RegistryError> {
-        self.below(Kind::Draft, &format!("{user}/"), read).await
+        self.below(ObjectKind::Draft, &format!("{user}/"), read)
+            .await
     }
 
     /// Returns all users' drafts of a workflow, each with its username.
@@ -67,7 +69,7 @@ impl MetadataRegistry {
                 limit: DRAFTS_MAX,
             });
         }
-        let user_key = ObjectKey::new(Kind::User, user);
+        let user_key = ObjectKey::new(ObjectKind::User, user);
         let transaction = StoreTransaction::new()
             .check(user_key.clone(), ObjectPrecondition::Present)
             .put(key, ObjectPrecondition::Any, encode(document));

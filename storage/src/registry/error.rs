@@ -2,7 +2,7 @@
 
 use bytestring::ByteString;
 
-use crate::{Kind, ObjectKey, Revision, StoreError};
+use crate::{ObjectKey, ObjectKind, Revision, StoreError};
 
 /// Error returned by registry operations. No variant contains a document (I10).
 #[non_exhaustive]
@@ -64,7 +64,7 @@ pub enum RegistryError {
     #[error("there are too many objects of kind `{kind}`")]
     TooMany {
         /// The kind of object.
-        kind: Kind,
+        kind: ObjectKind,
     },
     /// A registry limit was reached.
     #[error("{what}: at most {limit}")]

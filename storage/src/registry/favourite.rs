@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ATTEMPTS_MAX, MetadataRegistry, RegistryError, encode};
-use crate::{Kind, ObjectKey, ObjectPrecondition, StoreTransaction};
+use crate::{ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction};
 
 /// Maximum number of favorites per user.
 pub const FAVOURITES_MAX: usize = 500;
@@ -12,7 +12,7 @@ pub const FAVOURITES_MAX: usize = 500;
 pub type Favourites = BTreeMap<String, BTreeSet<String>>;
 
 pub(super) fn key(user: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!(".favourites/{user}"))
+    ObjectKey::new(ObjectKind::Setting, format!(".favourites/{user}"))
 }
 
 impl MetadataRegistry {
@@ -35,7 +35,7 @@ impl MetadataRegistry {
         marked: &ObjectKey,
         is_marked: bool,
     ) -> Result<(), RegistryError> {
-        let (key, user_key) = (key(user), ObjectKey::new(Kind::User, user));
+        let (key, user_key) = (key(user), ObjectKey::new(ObjectKind::User, user));
         for _ in 0..ATTEMPTS_MAX {
             let existing = self.store.get(&key, crate::ReadConsistency::Latest).await?;
             let mut all: Favourites = match &existing {

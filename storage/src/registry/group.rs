@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use super::{MetadataRegistry, RegistryEntity, RegistryError, connection::usage_marker};
-use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreTransaction};
+use crate::{ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreTransaction};
 
 /// Sink types that have members.
 const GROUP_TYPES: [&str; 2] = ["failover", "round_robin"];
@@ -23,12 +23,12 @@ pub fn members_of(sink: &Map<String, Value>) -> BTreeSet<ObjectKey> {
         one => std::slice::from_ref(one),
     });
     let ids = ids.filter_map(Value::as_str).filter(|id| !id.is_empty());
-    ids.map(|id| ObjectKey::new(Kind::Sink, id)).collect()
+    ids.map(|id| ObjectKey::new(ObjectKind::Sink, id)).collect()
 }
 
 /// Replaces a member's ID in a sink group's document.
 pub fn rename_member(sink: &mut Map<String, Value>, from: &str, to: &str) {
-    if !members_of(sink).contains(&ObjectKey::new(Kind::Sink, from)) {
+    if !members_of(sink).contains(&ObjectKey::new(ObjectKind::Sink, from)) {
         return;
     }
     let mut config = sink.get_mut("config").and_then(Value::as_object_mut);
@@ -50,9 +50,9 @@ pub(super) async fn groups_referencing(
     key: &ObjectKey,
 ) -> Result<Vec<String>, RegistryError> {
     let mut groups = Vec::new();
-    if key.kind == Kind::Sink {
+    if key.kind == ObjectKind::Sink {
         for object in registry
-            .below(Kind::Sink, "", ReadConsistency::Latest)
+            .below(ObjectKind::Sink, "", ReadConsistency::Latest)
             .await?
         {
             let entity = RegistryEntity::read(&object)?;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Store, StoreError, StoreErrorKind,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Store, StoreError, StoreErrorKind,
     StoreOperation, StoreTransaction,
 };
 
@@ -18,7 +18,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// Key of the setting that exists while writes are held.
 pub(crate) fn key() -> ObjectKey {
-    ObjectKey::new(Kind::Setting, ".held")
+    ObjectKey::new(ObjectKind::Setting, ".held")
 }
 
 pub(super) fn held_error() -> StoreError {

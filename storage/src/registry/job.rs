@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::{JOBS_MAX, MetadataRegistry, RegistryError, encode};
 use crate::{
-    AuditEntryDraft, Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision,
+    AuditEntryDraft, ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision,
     StoreTransaction,
 };
 
@@ -19,11 +19,13 @@ impl MetadataRegistry {
         job: &(impl Serialize + Sync),
         entry: AuditEntryDraft,
     ) -> Result<Revision, RegistryError> {
-        let mut jobs = self.below(Kind::Job, "", ReadConsistency::Latest).await?;
+        let mut jobs = self
+            .below(ObjectKind::Job, "", ReadConsistency::Latest)
+            .await?;
         jobs.sort_by_key(|object| std::cmp::Reverse(object.changed_ms));
         let mut transaction = StoreTransaction::new()
             .put(
-                ObjectKey::new(Kind::Job, id),
+                ObjectKey::new(ObjectKind::Job, id),
                 ObjectPrecondition::Absent,
                 encode(job),
             )
@@ -42,7 +44,7 @@ impl MetadataRegistry {
         job: &(impl Serialize + Sync),
         entry: Option<AuditEntryDraft>,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Job, id);
+        let key = ObjectKey::new(ObjectKind::Job, id);
         let mut transaction =
             StoreTransaction::new().put(key, ObjectPrecondition::Present, encode(job));
         if let Some(entry) = entry {

@@ -5,7 +5,9 @@ use serde_json::{Map, Value};
 use super::{
     AuditAction, MetadataRegistry, RegistryEntity, RegistryError, connection::usage_marker, encode,
 };
-use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
+use crate::{
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
+};
 
 /// Maximum number of versions per schema. Workflows may reference any version, so none is ever
 /// evicted.
@@ -28,11 +30,11 @@ pub fn referenced_schema(workflow: &Map<String, Value>) -> Option<(&str, Option<
 
 /// Returns the key of the schema that a workflow document references.
 pub(super) fn schema_key(workflow: &Map<String, Value>) -> Option<ObjectKey> {
-    referenced_schema(workflow).map(|(name, _)| ObjectKey::new(Kind::Schema, name))
+    referenced_schema(workflow).map(|(name, _)| ObjectKey::new(ObjectKind::Schema, name))
 }
 
 fn version_key(name: &str, version: u64) -> ObjectKey {
-    ObjectKey::new(Kind::SchemaVersion, format!("{name}/{version:010}"))
+    ObjectKey::new(ObjectKind::SchemaVersion, format!("{name}/{version:010}"))
 }
 
 fn latest_version(schema: &Map<String, Value>) -> u64 {
@@ -54,8 +56,8 @@ impl MetadataRegistry {
         expect: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Schema, name);
-        let current = self.latest(Kind::Schema, name).await?;
+        let key = ObjectKey::new(ObjectKind::Schema, name);
+        let current = self.latest(ObjectKind::Schema, name).await?;
         let found = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
@@ -107,7 +109,7 @@ impl MetadataRegistry {
         expect: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Schema, name);
+        let key = ObjectKey::new(ObjectKind::Schema, name);
         let mark = usage_marker(&key);
         let marked = self.store.get(&mark, ReadConsistency::Latest).await?;
         let workflows = self.users_of_schema(name).await?;
@@ -123,7 +125,7 @@ impl MetadataRegistry {
             .record(audit.draft(&key));
         let prefix = format!("{name}/");
         for object in self
-            .below(Kind::SchemaVersion, &prefix, ReadConsistency::Latest)
+            .below(ObjectKind::SchemaVersion, &prefix, ReadConsistency::Latest)
             .await?
         {
             transaction = transaction.delete(object.key, ObjectPrecondition::Any);
@@ -142,7 +144,7 @@ impl MetadataRegistry {
     pub async fn users_of_schema(&self, name: &str) -> Result<Vec<String>, RegistryError> {
         let mut users = Vec::new();
         for object in self
-            .below(Kind::Workflow, "", ReadConsistency::Latest)
+            .below(ObjectKind::Workflow, "", ReadConsistency::Latest)
             .await?
         {
             let entity = RegistryEntity::read(&object)?;
@@ -160,7 +162,7 @@ impl MetadataRegistry {
         read: ReadConsistency,
     ) -> Result<Vec<RegistryEntity>, RegistryError> {
         let prefix = format!("{name}/");
-        let objects = self.below(Kind::SchemaVersion, &prefix, read).await?;
+        let objects = self.below(ObjectKind::SchemaVersion, &prefix, read).await?;
         objects.iter().map(RegistryEntity::read).collect()
     }
 
@@ -185,7 +187,7 @@ impl MetadataRegistry {
         };
         let version = match version {
             Some(version) => version,
-            None => match self.find(Kind::Schema, name).await? {
+            None => match self.find(ObjectKind::Schema, name).await? {
                 Some(schema) => latest_version(&schema.document),
                 None => return Ok(Vec::new()),
             },

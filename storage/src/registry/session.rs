@@ -8,7 +8,8 @@ use super::{
     encode,
 };
 use crate::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
+    StoreTransaction,
 };
 
 /// A browser session.
@@ -69,11 +70,11 @@ pub struct SetupToken {
 
 /// Returns the key under which the setup token is stored.
 pub(super) fn setup_token_key() -> ObjectKey {
-    ObjectKey::new(Kind::Setting, ".setup")
+    ObjectKey::new(ObjectKind::Setting, ".setup")
 }
 
 fn session_key(user: &str, hash: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Session, format!("{user}/{hash}"))
+    ObjectKey::new(ObjectKind::Session, format!("{user}/{hash}"))
 }
 
 impl MetadataRegistry {
@@ -157,13 +158,13 @@ impl MetadataRegistry {
             encode(opened),
         );
         if account != ObjectPrecondition::Any {
-            transaction = transaction.check(ObjectKey::new(Kind::User, user), account);
+            transaction = transaction.check(ObjectKey::new(ObjectKind::User, user), account);
         }
         // I9: the number of sessions per user is bounded.
         for (object, _) in sessions.into_iter().skip(SESSIONS_MAX - 1) {
             transaction = transaction.delete(object.key, ObjectPrecondition::Any);
         }
-        let entry = audit.draft(&ObjectKey::new(Kind::User, user));
+        let entry = audit.draft(&ObjectKey::new(ObjectKind::User, user));
         match self.commit(transaction.clone().record(entry)).await {
             Err(RegistryError::Full { what }) => {
                 tracing::error!(%what, user, "login was not recorded because the audit log is full");
@@ -191,7 +192,7 @@ impl MetadataRegistry {
 
     /// Returns all sessions, each with its user and token hash.
     pub async fn sessions(&self) -> Result<Vec<(String, String, UserSession)>, RegistryError> {
-        let objects = self.all(Kind::Session).await?;
+        let objects = self.all(ObjectKind::Session).await?;
         let parts = objects.iter().filter_map(|object| {
             let (user, hash) = object.key.id.split_once('/')?;
             Some((object, user.to_owned(), hash.to_owned()))
@@ -237,7 +238,7 @@ impl MetadataRegistry {
     ) -> Result<Revision, RegistryError> {
         let transaction = StoreTransaction::new()
             .delete(session_key(user, hash), ObjectPrecondition::Any)
-            .record(audit.draft(&ObjectKey::new(Kind::User, user)));
+            .record(audit.draft(&ObjectKey::new(ObjectKind::User, user)));
         self.commit(transaction).await
     }
 
@@ -247,7 +248,7 @@ impl MetadataRegistry {
         user: &str,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let entry = audit.draft(&ObjectKey::new(Kind::User, user));
+        let entry = audit.draft(&ObjectKey::new(ObjectKind::User, user));
         let transaction = StoreTransaction::new().record(entry);
         let transaction = self.with_sessions_deleted(transaction, user, "").await?;
         self.commit(transaction).await
@@ -271,8 +272,12 @@ impl MetadataRegistry {
     }
 
     async fn user_sessions(&self, user: &str) -> Result<Vec<StoreObject>, RegistryError> {
-        self.below(Kind::Session, &format!("{user}/"), ReadConsistency::Latest)
-            .await
+        self.below(
+            ObjectKind::Session,
+            &format!("{user}/"),
+            ReadConsistency::Latest,
+        )
+        .await
     }
 
     /// Stores an unscoped token under `id`.
@@ -304,7 +309,7 @@ impl MetadataRegistry {
                 limit: TOKENS_MAX,
             });
         }
-        let key = ObjectKey::new(Kind::Token, id);
+        let key = ObjectKey::new(ObjectKind::Token, id);
         let transaction = StoreTransaction::new()
             .put(key.clone(), ObjectPrecondition::Absent, encode(scoped))
             .record(audit.draft(&key));
@@ -325,7 +330,7 @@ impl MetadataRegistry {
         &self,
         id: &str,
     ) -> Result<Option<(Revision, ScopedToken)>, RegistryError> {
-        let object = self.object(&ObjectKey::new(Kind::Token, id)).await?;
+        let object = self.object(&ObjectKey::new(ObjectKind::Token, id)).await?;
         let read = |object: StoreObject| Ok((object.version, decode(&object)?));
         object.map(read).transpose()
     }
@@ -338,7 +343,7 @@ impl MetadataRegistry {
 
     /// Returns all tokens with their ids.
     pub async fn scoped_tokens(&self) -> Result<Vec<(ByteString, ScopedToken)>, RegistryError> {
-        let objects = self.all(Kind::Token).await?;
+        let objects = self.all(ObjectKind::Token).await?;
         let read = |object: &StoreObject| Ok((object.key.id.clone(), decode(object)?));
         objects.iter().map(read).collect()
     }
@@ -349,7 +354,7 @@ impl MetadataRegistry {
         id: &str,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Token, id);
+        let key = ObjectKey::new(ObjectKind::Token, id);
         let transaction = StoreTransaction::new()
             .delete(key.clone(), ObjectPrecondition::Present)
             .record(audit.draft(&key));

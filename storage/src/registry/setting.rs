@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode};
-use crate::{Kind, ObjectKey, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
+use crate::{ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
 
 /// Prefix of setting IDs that are reserved for the registry's internal use.
 const INTERNAL_PREFIX: &str = ".";
@@ -11,7 +11,7 @@ const INTERNAL_PREFIX: &str = ".";
 impl MetadataRegistry {
     /// Returns all settings, ordered by name. Each document holds its value in the `value` field.
     pub async fn settings(&self) -> Result<Vec<RegistryEntity>, RegistryError> {
-        let objects = self.all(Kind::Setting).await?;
+        let objects = self.all(ObjectKind::Setting).await?;
         let is_public = |object: &&StoreObject| !object.key.id.starts_with(INTERNAL_PREFIX);
         objects
             .iter()
@@ -28,7 +28,7 @@ impl MetadataRegistry {
         expect: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Setting, name);
+        let key = ObjectKey::new(ObjectKind::Setting, name);
         let transaction = StoreTransaction::new()
             .put(key.clone(), expect, encode(&json!({ "value": value })))
             .record(audit.draft(&key));
@@ -42,7 +42,7 @@ impl MetadataRegistry {
         expect: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Setting, name);
+        let key = ObjectKey::new(ObjectKind::Setting, name);
         let transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
             .record(audit.draft(&key));

@@ -11,7 +11,7 @@ type Interruption = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// A store that runs an interruption right after the first listing of `kind`.
 struct InterruptingStore {
     inner: Arc<MemoryStore>,
-    kind: Kind,
+    kind: ObjectKind,
     interruption: Mutex<Option<Interruption>>,
 }
 
@@ -82,7 +82,7 @@ impl Store for InterruptingStore {
 /// `kind`.
 fn interrupted_registry(
     inner: &Arc<MemoryStore>,
-    kind: Kind,
+    kind: ObjectKind,
     interruption: impl Future<Output = ()> + Send + 'static,
 ) -> MetadataRegistry {
     let interruption: Interruption = Box::pin(interruption);
@@ -99,7 +99,7 @@ async fn delete_fails_when_sink_becomes_referenced_concurrently() {
     let registry = MetadataRegistry::new(inner.clone());
     create_connections(&registry).await;
     let other = registry.clone();
-    let removing = interrupted_registry(&inner, Kind::Workflow, async move {
+    let removing = interrupted_registry(&inner, ObjectKind::Workflow, async move {
         other
             .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Absent))
             .await
@@ -107,7 +107,7 @@ async fn delete_fails_when_sink_becomes_referenced_concurrently() {
     });
     let rejected = removing
         .delete_connection(
-            Kind::Sink,
+            ObjectKind::Sink,
             "out",
             ObjectPrecondition::Present,
             &audit("delete"),
@@ -115,7 +115,7 @@ async fn delete_fails_when_sink_becomes_referenced_concurrently() {
         .await
         .unwrap_err();
     assert!(matches!(&rejected, RegistryError::InUse { workflows, .. } if workflows == &["w"]));
-    registry.get(Kind::Sink, "out").await.unwrap();
+    registry.get(ObjectKind::Sink, "out").await.unwrap();
 }
 
 #[tokio::test]
@@ -133,7 +133,7 @@ async fn two_administrators_cannot_delete_each_other_concurrently() {
     let bob_version = registry.add_user(&bob, &audit("add")).await.unwrap();
     let (ann_version, _) = registry.user("ann").await.unwrap().unwrap();
     let other = registry.clone();
-    let removing = interrupted_registry(&inner, Kind::User, async move {
+    let removing = interrupted_registry(&inner, ObjectKind::User, async move {
         other
             .delete_user("ann", ann_version, &audit("delete"))
             .await
@@ -193,9 +193,9 @@ async fn with_connections() -> MetadataRegistry {
 
 async fn create_connections(registry: &MetadataRegistry) {
     for (kind, id) in [
-        (Kind::Source, "in"),
-        (Kind::Sink, "out"),
-        (Kind::Sink, "other"),
+        (ObjectKind::Source, "in"),
+        (ObjectKind::Sink, "out"),
+        (ObjectKind::Sink, "other"),
     ] {
         let document = object(json!({"type": "file", "config": {}}));
         registry
@@ -245,7 +245,7 @@ async fn each_save_creates_version_and_each_change_is_audited() {
         .set_active("w", true, &audit("workflow.start"))
         .await
         .unwrap();
-    let started = registry.get(Kind::Workflow, "w").await.unwrap();
+    let started = registry.get(ObjectKind::Workflow, "w").await.unwrap();
     let second = registry
         .save_workflow(
             "w",
@@ -257,7 +257,7 @@ async fn each_save_creates_version_and_each_change_is_audited() {
         .await
         .unwrap();
     assert_eq!(second.version, 2);
-    let entity = registry.get(Kind::Workflow, "w").await.unwrap();
+    let entity = registry.get(ObjectKind::Workflow, "w").await.unwrap();
     assert!(entity.is("active"), "a save does not stop it");
     assert_eq!(entity.document["changed_by"], "ann");
     assert_eq!(entity.document["later"].to_string(), "9007199254740993");
@@ -280,7 +280,7 @@ async fn each_save_creates_version_and_each_change_is_audited() {
 #[tokio::test]
 async fn declared_bundle_sets_active_flag_and_is_recorded_atomically() {
     let registry = with_connections().await;
-    let note = ObjectKey::new(Kind::Setting, ".note");
+    let note = ObjectKey::new(ObjectKind::Setting, ".note");
     let record_note =
         || StoreTransaction::new().put(note.clone(), ObjectPrecondition::Absent, "{}");
     let declared = |active: bool| {
@@ -294,7 +294,7 @@ async fn declared_bundle_sets_active_flag_and_is_recorded_atomically() {
         .unwrap();
     assert!(
         registry
-            .get(Kind::Workflow, "w")
+            .get(ObjectKind::Workflow, "w")
             .await
             .unwrap()
             .is("active")
@@ -304,7 +304,7 @@ async fn declared_bundle_sets_active_flag_and_is_recorded_atomically() {
     assert!(matches!(rejected, RegistryError::Conflict { key, .. } if key == note));
     assert!(
         registry
-            .get(Kind::Workflow, "w")
+            .get(ObjectKind::Workflow, "w")
             .await
             .unwrap()
             .is("active"),
@@ -316,7 +316,7 @@ async fn declared_bundle_sets_active_flag_and_is_recorded_atomically() {
         .unwrap();
     assert!(
         !registry
-            .get(Kind::Workflow, "w")
+            .get(ObjectKind::Workflow, "w")
             .await
             .unwrap()
             .is("active")
@@ -356,7 +356,7 @@ async fn connections_referenced_by_workflow_must_exist_and_cannot_be_deleted() {
         .unwrap();
     let in_use = registry
         .delete_connection(
-            Kind::Sink,
+            ObjectKind::Sink,
             "out",
             ObjectPrecondition::Present,
             &audit("delete"),
@@ -367,7 +367,7 @@ async fn connections_referenced_by_workflow_must_exist_and_cannot_be_deleted() {
     assert!(in_use.to_string().contains("`w`"), "{in_use}");
     registry
         .delete_connection(
-            Kind::Sink,
+            ObjectKind::Sink,
             "other",
             ObjectPrecondition::Present,
             &audit("delete"),
@@ -390,7 +390,7 @@ async fn failover_members_must_exist_cannot_be_deleted_and_are_bundled() {
     let save = async |second: &str| {
         let audit = audit("save");
         let saved = registry.save_connection(
-            Kind::Sink,
+            ObjectKind::Sink,
             "both",
             group(second),
             ObjectPrecondition::Any,
@@ -403,8 +403,12 @@ async fn failover_members_must_exist_cannot_be_deleted_and_are_bundled() {
     save("other").await.unwrap();
     let remove = async || {
         let audit = audit("delete");
-        let removed =
-            registry.delete_connection(Kind::Sink, "other", ObjectPrecondition::Present, &audit);
+        let removed = registry.delete_connection(
+            ObjectKind::Sink,
+            "other",
+            ObjectPrecondition::Present,
+            &audit,
+        );
         removed.await
     };
     let in_use = remove().await.unwrap_err();
@@ -509,7 +513,7 @@ async fn deleting_user_revokes_sessions_and_tokens() {
             .await
             .unwrap();
     }
-    let sessions = registry.all(Kind::Session).await.unwrap();
+    let sessions = registry.all(ObjectKind::Session).await.unwrap();
     assert_eq!(sessions.len(), SESSIONS_MAX, "i9: sessions are bounded");
     let token = ApiTokenRecord {
         name: "ci".to_owned(),
@@ -527,7 +531,7 @@ async fn deleting_user_revokes_sessions_and_tokens() {
         .delete_user("bob", revision, &audit("delete"))
         .await
         .unwrap();
-    assert!(registry.all(Kind::Session).await.unwrap().is_empty());
+    assert!(registry.all(ObjectKind::Session).await.unwrap().is_empty());
     assert!(registry.token("t").await.unwrap().is_none());
 }
 
@@ -595,11 +599,12 @@ fn workflow_references_include_lookup_sources() {
 async fn maximum_size_transaction_is_accepted_and_held_back_during_store_move() {
     let registry = registry();
     let largest = |name: &str| {
-        let keys = (1..CHANGES_MAX).map(|n| ObjectKey::new(Kind::Setting, format!("{name}-{n}")));
+        let keys =
+            (1..CHANGES_MAX).map(|n| ObjectKey::new(ObjectKind::Setting, format!("{name}-{n}")));
         let puts = keys.fold(StoreTransaction::new(), |all, key| {
             all.put(key, ObjectPrecondition::Absent, "{}")
         });
-        puts.record(audit("save").draft(&ObjectKey::new(Kind::Setting, name)))
+        puts.record(audit("save").draft(&ObjectKey::new(ObjectKind::Setting, name)))
     };
     registry.commit(largest("a")).await.unwrap();
     hold(&**registry.store()).await.unwrap();

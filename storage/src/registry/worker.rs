@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{ATTEMPTS_MAX, AuditAction, MetadataRegistry, RegistryError, decode, encode};
-use crate::{Kind, ObjectKey, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
+use crate::{ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
 
 /// How long a worker is considered alive after its last heartbeat, in milliseconds.
 pub const WORKER_TTL_MS: u64 = 60_000;
@@ -38,7 +38,7 @@ impl WorkerRecord {
     }
 
     /// Returns whether the worker has sent a heartbeat within `ttl_ms` and is not draining.
-    pub fn takes_workflows(&self, now_ms: u64, ttl_ms: u64) -> bool {
+    pub fn accepts_workflows(&self, now_ms: u64, ttl_ms: u64) -> bool {
         self.has_recent_heartbeat(now_ms, ttl_ms) && !self.draining
     }
 
@@ -50,7 +50,7 @@ impl WorkerRecord {
 impl MetadataRegistry {
     /// Returns all workers, ordered by id.
     pub async fn workers(&self) -> Result<Vec<(StoreObject, WorkerRecord)>, RegistryError> {
-        let objects = self.all(Kind::Worker).await?;
+        let objects = self.all(ObjectKind::Worker).await?;
         let read = |object: StoreObject| {
             let worker = decode(&object)?;
             Ok((object, worker))
@@ -68,9 +68,9 @@ impl MetadataRegistry {
         fields: &Map<String, Value>,
         audit: Option<&AuditAction>,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Worker, id);
+        let key = ObjectKey::new(ObjectKind::Worker, id);
         for _ in 0..ATTEMPTS_MAX {
-            let current = self.latest(Kind::Worker, id).await?;
+            let current = self.latest(ObjectKind::Worker, id).await?;
             let expect = current
                 .as_ref()
                 .map_or(ObjectPrecondition::Absent, |entity| {
@@ -101,7 +101,7 @@ impl MetadataRegistry {
         draining: bool,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        self.change(Kind::Worker, id, audit, |document| {
+        self.change(ObjectKind::Worker, id, audit, |document| {
             let before = document.insert("draining".to_owned(), draining.into());
             Ok(before != Some(Value::Bool(draining)))
         })
@@ -115,7 +115,7 @@ impl MetadataRegistry {
         expect: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Worker, id);
+        let key = ObjectKey::new(ObjectKind::Worker, id);
         let transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
             .record(audit.draft(&key));

@@ -9,7 +9,9 @@ use super::{
     AuditAction, MetadataRegistry, REFERENCES_MAX, RegistryEntity, RegistryError, VERSIONS_MAX,
     connection::usage_marker, decode, draft::draft_key, encode, group, schema::schema_key,
 };
-use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
+use crate::{
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction,
+};
 
 /// A request to save a workflow.
 #[derive(Clone, Debug)]
@@ -128,16 +130,16 @@ impl ConnectorReferences {
     /// Returns whether the source or sink with this key is referenced.
     pub fn names(&self, key: &ObjectKey) -> bool {
         match key.kind {
-            Kind::Source => self.sources.contains(&*key.id),
-            Kind::Sink => self.sinks.contains(&*key.id),
+            ObjectKind::Source => self.sources.contains(&*key.id),
+            ObjectKind::Sink => self.sinks.contains(&*key.id),
             _ => false,
         }
     }
 
     /// Returns the references as keys.
     pub fn keys(&self) -> Vec<ObjectKey> {
-        let sources = self.sources.iter().map(|id| (Kind::Source, id));
-        let sinks = self.sinks.iter().map(|id| (Kind::Sink, id));
+        let sources = self.sources.iter().map(|id| (ObjectKind::Source, id));
+        let sinks = self.sinks.iter().map(|id| (ObjectKind::Sink, id));
         sources
             .chain(sinks)
             .map(|(kind, id)| ObjectKey::new(kind, id.as_str()))
@@ -188,8 +190,8 @@ impl MetadataRegistry {
         parts: Vec<ConnectorWrite>,
         declared: Option<StoreTransaction>,
     ) -> Result<SavedWorkflow, RegistryError> {
-        let key = ObjectKey::new(Kind::Workflow, id);
-        let current = self.latest(Kind::Workflow, id).await?;
+        let key = ObjectKey::new(ObjectKind::Workflow, id);
+        let current = self.latest(ObjectKind::Workflow, id).await?;
         let found = current.as_ref().map(|entity| entity.version);
         // The new version number is derived from the object just read, so the write must expect
         // exactly that object.
@@ -250,8 +252,10 @@ impl MetadataRegistry {
             Ok(revision) => Ok(SavedWorkflow { revision, version }),
             Err(RegistryError::Conflict {
                 key: conflicting, ..
-            }) if matches!(conflicting.kind, Kind::Source | Kind::Sink | Kind::Schema)
-                && parts.iter().all(|part| part.key != conflicting) =>
+            }) if matches!(
+                conflicting.kind,
+                ObjectKind::Source | ObjectKind::Sink | ObjectKind::Schema
+            ) && parts.iter().all(|part| part.key != conflicting) =>
             {
                 Err(RegistryError::Dangling(conflicting))
             }
@@ -266,7 +270,7 @@ impl MetadataRegistry {
         active: bool,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        self.change(Kind::Workflow, id, audit, |document| {
+        self.change(ObjectKind::Workflow, id, audit, |document| {
             let before = document.insert("active".to_owned(), active.into());
             document.insert("changed_by".to_owned(), (*audit.user).into());
             let has_drained = document.remove(DRAINING).is_some();
@@ -282,7 +286,7 @@ impl MetadataRegistry {
         id: &str,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        self.change(Kind::Workflow, id, audit, |document| {
+        self.change(ObjectKind::Workflow, id, audit, |document| {
             if document.get("active") != Some(&Value::Bool(true)) {
                 return Ok(false);
             }
@@ -300,7 +304,7 @@ impl MetadataRegistry {
         id: &str,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        self.change(Kind::Workflow, id, audit, |document| {
+        self.change(ObjectKind::Workflow, id, audit, |document| {
             let was_draining = document.remove(DRAINING).is_some();
             if was_draining {
                 document.insert("active".to_owned(), false.into());
@@ -321,8 +325,8 @@ impl MetadataRegistry {
         expect: ObjectPrecondition,
         audit: &AuditAction,
     ) -> Result<Revision, RegistryError> {
-        let key = ObjectKey::new(Kind::Workflow, id);
-        let Some(entity) = self.latest(Kind::Workflow, id).await? else {
+        let key = ObjectKey::new(ObjectKind::Workflow, id);
+        let Some(entity) = self.latest(ObjectKind::Workflow, id).await? else {
             return Err(RegistryError::Missing(key));
         };
         if let ObjectPrecondition::Version(version) = expect
@@ -342,12 +346,16 @@ impl MetadataRegistry {
             .delete(draft_key(&audit.user, id), ObjectPrecondition::Any)
             .record(audit.draft(&key));
         let prefix = format!("{id}/");
-        for kind in [Kind::WorkflowVersion, Kind::Status, Kind::Checkpoint] {
+        for kind in [
+            ObjectKind::WorkflowVersion,
+            ObjectKind::Status,
+            ObjectKind::Checkpoint,
+        ] {
             for object in self.below(kind, &prefix, ReadConsistency::Latest).await? {
                 transaction = transaction.delete(object.key, ObjectPrecondition::Any);
             }
         }
-        for kind in [Kind::Status, Kind::Checkpoint] {
+        for kind in [ObjectKind::Status, ObjectKind::Checkpoint] {
             transaction = transaction.delete(ObjectKey::new(kind, id), ObjectPrecondition::Any);
         }
         self.commit(transaction).await
@@ -357,7 +365,7 @@ impl MetadataRegistry {
     pub async fn versions(&self, id: &str) -> Result<Vec<WorkflowVersionRecord>, RegistryError> {
         let prefix = format!("{id}/");
         let objects = self
-            .below(Kind::WorkflowVersion, &prefix, ReadConsistency::Local)
+            .below(ObjectKind::WorkflowVersion, &prefix, ReadConsistency::Local)
             .await?;
         objects.iter().rev().map(decode).collect()
     }
@@ -396,7 +404,7 @@ impl MetadataRegistry {
                         keys.push(member);
                     }
                 }
-                let side = usize::from(key.kind == Kind::Sink);
+                let side = usize::from(key.kind == ObjectKind::Sink);
                 sides[side].push(Value::Object(document));
             }
         }
@@ -411,7 +419,7 @@ impl MetadataRegistry {
 
     /// Returns a workflow's bundle; see [`bundle_of`](Self::bundle_of).
     pub async fn bundle(&self, id: &str) -> Result<Value, RegistryError> {
-        let entity: RegistryEntity = self.get(Kind::Workflow, id).await?;
+        let entity: RegistryEntity = self.get(ObjectKind::Workflow, id).await?;
         self.bundle_of(&entity.document).await
     }
 }
@@ -433,7 +441,7 @@ fn version_number(document: &Map<String, Value>) -> u64 {
 }
 
 fn version_key(id: &str, version: u64) -> ObjectKey {
-    ObjectKey::new(Kind::WorkflowVersion, format!("{id}/{version:010}"))
+    ObjectKey::new(ObjectKind::WorkflowVersion, format!("{id}/{version:010}"))
 }
 
 fn with_connectors(

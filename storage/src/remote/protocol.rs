@@ -9,8 +9,8 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AuditEntry, AuditQuery, Kind, Lease, ObjectKey, ObjectRange, OperationOutcome, ReadConsistency,
-    Revision, StoreError, StoreErrorKind, StoreEvent, StoreObject, StoreOperation,
+    AuditEntry, AuditQuery, Lease, ObjectKey, ObjectKind, ObjectRange, OperationOutcome,
+    ReadConsistency, Revision, StoreError, StoreErrorKind, StoreEvent, StoreObject, StoreOperation,
 };
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub(super) struct RemoteChangeBatch {
     /// The objects that the events refer to, as of the last event or later.
     pub(super) objects: Vec<(ObjectKey, Option<StoreObject>)>,
     /// Object kinds that the client may read.
-    pub(super) kinds: Vec<Kind>,
+    pub(super) kinds: Vec<ObjectKind>,
 }
 
 /// Status of the store, sent with every response.

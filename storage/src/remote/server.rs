@@ -10,8 +10,8 @@ use super::protocol::{
     RemoteChangeBatch, RemoteStoreReply, RemoteStoreRequest, RemoteStoreResponse, RemoteStoreStatus,
 };
 use crate::{
-    Kind, ObjectChange, ObjectKey, ObjectRange, ReadConsistency, Store, StoreError, StoreErrorKind,
-    StoreEvent, StoreObject, StoreOperation, StoreWatch,
+    ObjectChange, ObjectKey, ObjectKind, ObjectRange, ReadConsistency, Store, StoreError,
+    StoreErrorKind, StoreEvent, StoreObject, StoreOperation, StoreWatch,
     channel::{RpcHandler, RpcRequest},
     limits::PAGE_MAX,
     raft::codec,
@@ -27,7 +27,7 @@ const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Serves this node's store to [`RemoteStore`](super::RemoteStore) clients.
 pub struct RemoteStoreServer {
     store: Arc<dyn Store>,
-    hidden: &'static [Kind],
+    hidden: &'static [ObjectKind],
     /// Identifies this process. Change feed positions are only valid in the process that issued
     /// them.
     session: u64,
@@ -36,7 +36,7 @@ pub struct RemoteStoreServer {
 
 impl RemoteStoreServer {
     /// Creates a server for `store` that hides objects of the given kinds.
-    pub fn new(store: Arc<dyn Store>, hidden: &'static [Kind]) -> Self {
+    pub fn new(store: Arc<dyn Store>, hidden: &'static [ObjectKind]) -> Self {
         Self {
             changes: store.watch(),
             store,
@@ -108,7 +108,9 @@ impl RemoteStoreServer {
         at: u64,
         wait: Duration,
     ) -> Result<RemoteChangeBatch, StoreError> {
-        let kinds = Kind::ALL.iter().filter(|kind| !self.hidden.contains(kind));
+        let kinds = ObjectKind::ALL
+            .iter()
+            .filter(|kind| !self.hidden.contains(kind));
         let mut batch = RemoteChangeBatch {
             session: self.session,
             at: self.changes.end(),
@@ -149,7 +151,7 @@ impl RemoteStoreServer {
         Ok(batch)
     }
 
-    fn ensure_visible(&self, kind: Kind) -> Result<(), StoreError> {
+    fn ensure_visible(&self, kind: ObjectKind) -> Result<(), StoreError> {
         if self.hidden.contains(&kind) {
             let message = format!("workers cannot access objects of kind `{kind}`");
             return Err(StoreError::new(StoreErrorKind::Invalid, message));

@@ -15,7 +15,7 @@ use super::{
     statement::{SqlBindValue, SqlStatementBuilder},
 };
 use crate::{
-    Kind, MetadataState, ObjectKey, ObjectRange, StoreEvent, StoreObject,
+    MetadataState, ObjectKey, ObjectKind, ObjectRange, StoreEvent, StoreObject,
     database::UnexpectedColumnValue, state::rows::StoreRows as _,
 };
 
@@ -108,7 +108,7 @@ pub(super) async fn read_changed_objects(
 ) -> sqlx::Result<Vec<(ObjectKey, Option<StoreObject>)>> {
     const SQL: &str = "SELECT id, version, created_ms, changed_ms, document FROM hermod_objects \
                        WHERE kind = ";
-    let mut keys = BTreeMap::<Kind, BTreeSet<_>>::new();
+    let mut keys = BTreeMap::<ObjectKind, BTreeSet<_>>::new();
     for event in events {
         if let StoreEvent::Object { key, .. } = event {
             keys.entry(key.kind).or_default().insert(key.id.clone());
@@ -149,7 +149,7 @@ pub(super) async fn read_all_objects(
     for row in sqlx::query(sql).fetch_all(&mut *transaction).await? {
         let kind = get_text(&row, "kind")?;
         // Skip kinds that only a newer version knows.
-        if let Some(kind) = Kind::named(&kind) {
+        if let Some(kind) = ObjectKind::named(&kind) {
             let key = ObjectKey::new(kind, get_text(&row, "id")?);
             state.put_object(decode_object(&row, key)?);
         } else if kind.is_empty() {

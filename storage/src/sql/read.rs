@@ -10,8 +10,8 @@ use super::{
     statement::{SqlBindValue, SqlStatementBuilder},
 };
 use crate::{
-    AuditEntry, AuditEntryDraft, AuditQuery, Kind, Lease, LeaseOwner, MetadataState, ObjectKey,
-    ObjectRange, Revision, StoreEvent, StoreObject,
+    AuditEntry, AuditEntryDraft, AuditQuery, Lease, LeaseOwner, MetadataState, ObjectKey,
+    ObjectKind, ObjectRange, Revision, StoreEvent, StoreObject,
     database::{DatabaseHead, UnexpectedColumnValue, to_db_bound},
     limits::PAGE_MAX,
     state::rows::{StoreCounters, StoreRows as _},
@@ -273,7 +273,7 @@ pub(super) async fn full_state(
     for row in sqlx::query(sql).fetch_all(&mut *transaction).await? {
         // An object of a kind that only a newer version knows cannot be copied, so the copy would
         // be incomplete.
-        let kind = Kind::named(&get_text(&row, "kind")?)
+        let kind = ObjectKind::named(&get_text(&row, "kind")?)
             .ok_or_else(|| UnexpectedColumnValue::error("kind"))?;
         let key = ObjectKey::new(kind, get_text(&row, "id")?);
         state.put_object(decode_object(&row, key)?);
@@ -312,7 +312,9 @@ pub(super) async fn changes(
             None => StoreEvent::Lease { name },
             // A kind that only a newer version knows is reported as `Lagged`.
             Some(stored) => {
-                let kind = std::str::from_utf8(&stored).ok().and_then(Kind::named);
+                let kind = std::str::from_utf8(&stored)
+                    .ok()
+                    .and_then(ObjectKind::named);
                 let revision = get_u64(row, "revision").map_or(Revision(0), Revision);
                 kind.map_or(StoreEvent::Lagged, |kind| StoreEvent::Object {
                     revision,

@@ -6,8 +6,8 @@ use sqlx::{Row, SqlitePool, sqlite::SqliteRow};
 
 use super::rows::read_head;
 use crate::{
-    AuditEntry, AuditEntryDraft, AuditQuery, Kind, Lease, LeaseOwner, MetadataState, ObjectKey,
-    ObjectRange, Revision, StoreObject,
+    AuditEntry, AuditEntryDraft, AuditQuery, Lease, LeaseOwner, MetadataState, ObjectKey,
+    ObjectKind, ObjectRange, Revision, StoreObject,
     database::{UnexpectedColumnValue, to_db_bound},
     limits::PAGE_MAX,
     state::rows::StoreRows as _,
@@ -167,7 +167,7 @@ pub(super) async fn full_state(pool: &SqlitePool) -> sqlx::Result<MetadataState>
     for row in objects.await? {
         // An object of a kind that only a newer version knows cannot be copied, so the copy would
         // be incomplete.
-        let kind = Kind::named(&get_text(&row, "kind")?)
+        let kind = ObjectKind::named(&get_text(&row, "kind")?)
             .ok_or_else(|| UnexpectedColumnValue::error("kind"))?;
         let key = ObjectKey::new(kind, get_text(&row, "id")?);
         state.put_object(decode_object(&row, key)?);

@@ -9,7 +9,7 @@ use sqlx::{Connection as _, Row, SqliteConnection};
 
 use super::read::{decode_lease, get_text, get_u64};
 use crate::{
-    AuditEntry, Kind, Lease, MetadataState, ObjectKey, Revision, StoreEvent, StoreObject,
+    AuditEntry, Lease, MetadataState, ObjectKey, ObjectKind, Revision, StoreEvent, StoreObject,
     StoreOperation, archive,
     database::{DatabaseHead, to_db_integer},
     limits::FEED_EVENTS,
@@ -395,7 +395,7 @@ pub(super) async fn changes(
             None => StoreEvent::Lease { name },
             // A kind that only a newer version knows is reported as `Lagged`.
             Some(stored) => {
-                Kind::named(&stored).map_or(StoreEvent::Lagged, |kind| StoreEvent::Object {
+                ObjectKind::named(&stored).map_or(StoreEvent::Lagged, |kind| StoreEvent::Object {
                     revision: get_u64(row, "revision").map_or(Revision(0), Revision),
                     key: ObjectKey::new(kind, name),
                 })

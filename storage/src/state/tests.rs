@@ -2,14 +2,15 @@ use bytes::Bytes;
 
 use super::*;
 use crate::{
-    AuditEntryDraft, Kind, LeaseOwner, ObjectPrecondition, StoreTransaction, limits::ENTRIES_MAX,
+    AuditEntryDraft, LeaseOwner, ObjectKind, ObjectPrecondition, StoreTransaction,
+    limits::ENTRIES_MAX,
 };
 
 const A: LeaseOwner = LeaseOwner { node: 1, start: 1 };
 const B: LeaseOwner = LeaseOwner { node: 2, start: 1 };
 
 fn key(id: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Workflow, id)
+    ObjectKey::new(ObjectKind::Workflow, id)
 }
 
 fn acquire(state: &mut MetadataState, now_ms: u64, owner: &LeaseOwner) -> OperationOutcome {
@@ -159,14 +160,14 @@ fn lists_are_ordered_and_bounded_by_kind_prefix_and_page() {
             StoreTransaction::new().put(key(id), ObjectPrecondition::Any, "x"),
         );
     }
-    let other = ObjectKey::new(Kind::WorkflowVersion, "a");
+    let other = ObjectKey::new(ObjectKind::WorkflowVersion, "a");
     commit(
         &mut state,
         StoreTransaction::new().put(other, ObjectPrecondition::Any, "x"),
     );
     let ids = |prefix: &'static str, after: Option<&'static str>, limit| {
         let range = ObjectRange {
-            kind: Kind::Workflow,
+            kind: ObjectKind::Workflow,
             prefix: prefix.into(),
             after: after.map(Into::into),
             limit,

@@ -2,7 +2,7 @@
 //! stores.
 
 use hermod_storage::{
-    AuditQuery, Kind, Lease, LeaseOwner, MetadataState, ObjectPrecondition, ObjectRange,
+    AuditQuery, Lease, LeaseOwner, MetadataState, ObjectKind, ObjectPrecondition, ObjectRange,
     OperationOutcome, OperationRejection, ReadConsistency, Revision, Store, StoreObject,
     StoreOperation, StoreTransaction,
 };
@@ -166,7 +166,7 @@ async fn assert_matches_model(store: &dyn Store, model: &MetadataState) {
         });
         objects.collect::<Vec<_>>()
     };
-    let range = ObjectRange::all(Kind::Workflow);
+    let range = ObjectRange::all(ObjectKind::Workflow);
     let objects = store.list(&range, ReadConsistency::Latest).await.unwrap();
     assert!(
         objects

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ObjectRange, OperationOutcome, OperationRejection,
+    ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome, OperationRejection,
     ReadConsistency, Revision, StoreTransaction, limits::NAME_BYTES_MAX,
 };
 
@@ -162,7 +162,7 @@ pub(super) async fn lists_are_ordered_and_bounded(fixture: &mut dyn StoreFixture
         commit_ok(&*store, put(id, ObjectPrecondition::Any, "x")).await;
     }
     let range = |prefix: &'static str, after: Option<&'static str>, limit| ObjectRange {
-        kind: Kind::Workflow,
+        kind: ObjectKind::Workflow,
         prefix: prefix.into(),
         after: after.map(Into::into),
         limit,
@@ -185,14 +185,17 @@ pub(super) async fn lists_are_ordered_and_bounded(fixture: &mut dyn StoreFixture
         assert_eq!(ids(&*store, &range).await, expected, "{range:?}");
     }
     let local = store
-        .list(&ObjectRange::all(Kind::Workflow), ReadConsistency::Local)
+        .list(
+            &ObjectRange::all(ObjectKind::Workflow),
+            ReadConsistency::Local,
+        )
         .await;
     assert_eq!(local.unwrap().len(), 9);
 }
 
 pub(super) async fn kinds_are_separate_namespaces(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    for kind in Kind::ALL {
+    for kind in ObjectKind::ALL {
         let name = kind.as_str();
         let put = StoreTransaction::new().put(
             ObjectKey::new(*kind, "same"),
@@ -201,7 +204,7 @@ pub(super) async fn kinds_are_separate_namespaces(fixture: &mut dyn StoreFixture
         );
         commit_ok(&*store, put).await;
     }
-    for kind in Kind::ALL {
+    for kind in ObjectKind::ALL {
         let listed = store
             .list(&ObjectRange::all(*kind), ReadConsistency::Latest)
             .await
@@ -210,16 +213,19 @@ pub(super) async fn kinds_are_separate_namespaces(fixture: &mut dyn StoreFixture
         assert_eq!(listed[0].document, kind.as_str());
     }
     let delete = StoreTransaction::new().delete(
-        ObjectKey::new(Kind::Source, "same"),
+        ObjectKey::new(ObjectKind::Source, "same"),
         ObjectPrecondition::Present,
     );
     commit_ok(&*store, delete).await;
     assert!(
-        ids(&*store, &ObjectRange::all(Kind::Source))
+        ids(&*store, &ObjectRange::all(ObjectKind::Source))
             .await
             .is_empty()
     );
-    assert_eq!(ids(&*store, &ObjectRange::all(Kind::Sink)).await, ["same"]);
+    assert_eq!(
+        ids(&*store, &ObjectRange::all(ObjectKind::Sink)).await,
+        ["same"]
+    );
 }
 
 pub(super) async fn documents_may_contain_any_bytes(fixture: &mut dyn StoreFixture) {
@@ -276,7 +282,7 @@ pub(super) async fn ids_may_be_any_string(fixture: &mut dyn StoreFixture) {
     }
     let range = ObjectRange {
         prefix: "a\0".into(),
-        ..ObjectRange::all(Kind::Workflow)
+        ..ObjectRange::all(ObjectKind::Workflow)
     };
     assert_eq!(ids(&*store, &range).await, ["a\0b", "a\0c"]);
     let range = ObjectRange {
@@ -322,7 +328,7 @@ async fn read_all(
     Vec<hermod_storage::Lease>,
     Vec<hermod_storage::AuditEntry>,
 ) {
-    let range = ObjectRange::all(Kind::Workflow);
+    let range = ObjectRange::all(ObjectKind::Workflow);
     let objects = store.list(&range, ReadConsistency::Latest).await.unwrap();
     let leases = store.leases(ReadConsistency::Latest).await.unwrap();
     let query = hermod_storage::AuditQuery::default();

@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use hermod_storage::{
-    Kind, ObjectPrecondition, ObjectRange, OperationOutcome, OperationRejection, ReadConsistency,
-    StoreErrorKind, StoreOperation, StoreTransaction,
+    ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome, OperationRejection,
+    ReadConsistency, StoreErrorKind, StoreOperation, StoreTransaction,
     limits::{CHANGES_MAX, DOCUMENT_BYTES_MAX, NAME_BYTES_MAX, TTL_MS_MAX, TTL_MS_MIN},
 };
 
@@ -28,14 +28,20 @@ pub(super) async fn transaction_is_atomic(fixture: &mut dyn StoreFixture) {
         found: None,
     });
     assert_eq!(commit(&*store, rejected).await, conflict);
-    assert_eq!(ids(&*store, &ObjectRange::all(Kind::Workflow)).await, ["a"]);
+    assert_eq!(
+        ids(&*store, &ObjectRange::all(ObjectKind::Workflow)).await,
+        ["a"]
+    );
     // A rejected transaction does not consume a revision.
     let accepted = StoreTransaction::new()
         .put(key("b"), ObjectPrecondition::Absent, "2")
         .delete(key("a"), ObjectPrecondition::Version(first))
         .check(key("c"), ObjectPrecondition::Absent);
     assert_eq!(commit_ok(&*store, accepted).await.0, first.0 + 1);
-    assert_eq!(ids(&*store, &ObjectRange::all(Kind::Workflow)).await, ["b"]);
+    assert_eq!(
+        ids(&*store, &ObjectRange::all(ObjectKind::Workflow)).await,
+        ["b"]
+    );
 }
 
 pub(super) async fn each_operation_gets_its_own_response(fixture: &mut dyn StoreFixture) {
@@ -148,7 +154,7 @@ pub(super) async fn i9_operations_that_exceed_limits_are_invalid(fixture: &mut d
         assert!(invalid, "{response:?}");
     }
     assert_eq!(
-        ids(&*store, &ObjectRange::all(Kind::Workflow)).await,
+        ids(&*store, &ObjectRange::all(ObjectKind::Workflow)).await,
         [""; 0]
     );
     let largest = Bytes::from(vec![7; DOCUMENT_BYTES_MAX]);
@@ -178,7 +184,7 @@ pub(super) async fn i9_oversized_submission_is_an_error(fixture: &mut dyn StoreF
     let error = store.submit(vec![put("a"), put("b")]).await.unwrap_err();
     assert_eq!(error.kind(), StoreErrorKind::Invalid);
     assert_eq!(
-        ids(&*store, &ObjectRange::all(Kind::Workflow)).await,
+        ids(&*store, &ObjectRange::all(ObjectKind::Workflow)).await,
         [""; 0]
     );
 }

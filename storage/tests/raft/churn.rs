@@ -10,8 +10,8 @@ use std::{
 };
 
 use hermod_storage::{
-    Kind, ObjectPrecondition, ObjectRange, OperationOutcome, RaftStore, ReadConsistency, Store,
-    channel::RpcTopic,
+    ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome, RaftStore, ReadConsistency,
+    Store, channel::RpcTopic,
 };
 use tokio::task::JoinSet;
 
@@ -140,7 +140,7 @@ async fn acknowledged_writes_are_applied_exactly_once() {
 
 async fn all_ids(node: &Arc<RaftStore>) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
-    let mut range = ObjectRange::all(Kind::Setting);
+    let mut range = ObjectRange::all(ObjectKind::Setting);
     loop {
         let page = node.list(&range, ReadConsistency::Latest).await.unwrap();
         let Some(last) = page.last() else {

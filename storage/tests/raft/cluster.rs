@@ -3,8 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore, RaftTimings,
-    ReadConsistency, Store, StoreObject, StoreOperation, StoreRole, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore,
+    RaftTimings, ReadConsistency, Store, StoreObject, StoreOperation, StoreRole, StoreTransaction,
 };
 use tempfile::TempDir;
 
@@ -136,7 +136,7 @@ impl TestCluster {
 }
 
 pub(crate) fn key(id: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, id)
+    ObjectKey::new(ObjectKind::Setting, id)
 }
 
 pub(crate) fn put(id: &str, expect: ObjectPrecondition) -> Vec<StoreOperation> {

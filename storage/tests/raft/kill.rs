@@ -11,8 +11,8 @@ use std::{
 };
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ObjectRange, RaftOptions, RaftStore, ReadConsistency,
-    Store, StoreOperation, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, RaftOptions, RaftStore,
+    ReadConsistency, Store, StoreOperation, StoreTransaction,
 };
 
 use super::{network::SimulatedNetwork, open_unlocked};
@@ -32,7 +32,7 @@ async fn open(dir: &Path) -> Arc<RaftStore> {
 }
 
 fn key(number: u64) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!("{:02}", number % 50))
+    ObjectKey::new(ObjectKind::Setting, format!("{:02}", number % 50))
 }
 
 /// The child process: writes increasing numbers and prints each one that is acknowledged.
@@ -60,7 +60,10 @@ async fn child_of_the_kill_test() {
 
 async fn highest_number(store: &Arc<RaftStore>) -> u64 {
     let all = store
-        .list(&ObjectRange::all(Kind::Setting), ReadConsistency::Latest)
+        .list(
+            &ObjectRange::all(ObjectKind::Setting),
+            ReadConsistency::Latest,
+        )
         .await;
     let numbers = all.unwrap().into_iter().map(|object| {
         let text = String::from_utf8(object.document.to_vec()).unwrap();

@@ -3,9 +3,9 @@
 use std::{path::Path, sync::Arc};
 
 use hermod_storage::{
-    AuditEntryDraft, AuditQuery, Kind, LeaseOwner, ObjectKey, ObjectPrecondition, ObjectRange,
-    OperationOutcome, RaftOptions, RaftStore, ReadConsistency, Store, StoreErrorKind, StoreEvent,
-    StoreOperation, StoreRole, StoreTransaction,
+    AuditEntryDraft, AuditQuery, LeaseOwner, ObjectKey, ObjectKind, ObjectPrecondition,
+    ObjectRange, OperationOutcome, RaftOptions, RaftStore, ReadConsistency, Store, StoreErrorKind,
+    StoreEvent, StoreOperation, StoreRole, StoreTransaction,
 };
 
 use super::{network::SimulatedNetwork, open_unlocked};
@@ -17,7 +17,7 @@ async fn open(dir: &Path) -> Arc<RaftStore> {
 }
 
 fn put(id: &str, document: &'static str) -> StoreOperation {
-    let key = ObjectKey::new(Kind::Workflow, id);
+    let key = ObjectKey::new(ObjectKind::Workflow, id);
     let draft = AuditEntryDraft {
         action: "workflow.put".into(),
         ..AuditEntryDraft::default()
@@ -58,7 +58,7 @@ async fn acknowledged_writes_survive_restart() {
 
     let store = open(dir.path()).await;
     assert_eq!((store.id(), store.cluster()), id);
-    let range = ObjectRange::all(Kind::Workflow);
+    let range = ObjectRange::all(ObjectKind::Workflow);
     let objects = store.list(&range, ReadConsistency::Latest).await.unwrap();
     let documents: Vec<_> = objects.iter().map(|object| &*object.document).collect();
     assert_eq!(documents, [b"1", b"2"]);
@@ -84,7 +84,10 @@ async fn dropping_store_behaves_like_crash() {
         // The dropped store's tasks release the directory shortly afterward.
         let store = open(dir.path()).await;
         let all = store
-            .list(&ObjectRange::all(Kind::Workflow), ReadConsistency::Latest)
+            .list(
+                &ObjectRange::all(ObjectKind::Workflow),
+                ReadConsistency::Latest,
+            )
             .await;
         assert_eq!(all.unwrap().len() as u32, round);
         let id = format!("w{round}");
@@ -101,7 +104,7 @@ async fn concurrent_writers_each_get_their_own_response() {
         let store = Arc::clone(&store);
         writers.spawn(async move {
             for round in 0..20 {
-                let key = ObjectKey::new(Kind::Setting, format!("{writer}/{round}"));
+                let key = ObjectKey::new(ObjectKind::Setting, format!("{writer}/{round}"));
                 let put = StoreTransaction::new().put(key.clone(), ObjectPrecondition::Absent, "x");
                 let responses = store
                     .submit(vec![StoreOperation::Commit(put)])
@@ -139,7 +142,7 @@ async fn snapshots_allow_log_purge_without_data_loss() {
     let store = open_unlocked(&options).await.unwrap();
     let document = vec![b'x'; 200 << 10];
     for round in 0..40 {
-        let key = ObjectKey::new(Kind::Setting, format!("{}", round % 8));
+        let key = ObjectKey::new(ObjectKind::Setting, format!("{}", round % 8));
         let put = StoreTransaction::new().put(key, ObjectPrecondition::Any, document.clone());
         store
             .submit(vec![StoreOperation::Commit(put)])
@@ -154,7 +157,10 @@ async fn snapshots_allow_log_purge_without_data_loss() {
     drop(store);
     let store = open_unlocked(&options).await.unwrap();
     let all = store
-        .list(&ObjectRange::all(Kind::Setting), ReadConsistency::Latest)
+        .list(
+            &ObjectRange::all(ObjectKind::Setting),
+            ReadConsistency::Latest,
+        )
         .await;
     let all = all.unwrap();
     assert_eq!(all.len(), 8);

@@ -10,8 +10,8 @@ use std::{
 };
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ObjectRange, OperationOutcome, ReadConsistency, SqlStore,
-    SqlStoreDialect, Store, StoreErrorKind, StoreOperation, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ObjectRange, OperationOutcome, ReadConsistency,
+    SqlStore, SqlStoreDialect, Store, StoreErrorKind, StoreOperation, StoreTransaction,
 };
 use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use tokio::task::JoinSet;
@@ -60,7 +60,7 @@ async fn write(
 ) -> Vec<(ObjectKey, Option<bool>)> {
     let mut written = Vec::new();
     while !stop.load(Ordering::SeqCst) {
-        let key = ObjectKey::new(Kind::Setting, format!("{node}-{}", written.len()));
+        let key = ObjectKey::new(ObjectKind::Setting, format!("{node}-{}", written.len()));
         let put = StoreTransaction::new().put(key.clone(), ObjectPrecondition::Absent, "{}");
         let response = store.submit(vec![StoreOperation::Commit(put)]).await;
         let exists = match response {
@@ -124,7 +124,7 @@ async fn survives_kills<S: KillableServer>() {
     assert!(rejected > 0 && written > 20, "{counts:?}");
     assert!(unknown <= 8, "only a commit can be in doubt: {counts:?}");
     // Each node eventually sees the writes of both.
-    let all = ObjectRange::all(Kind::Setting);
+    let all = ObjectRange::all(ObjectKind::Setting);
     let expected = stores[0].list(&all, ReadConsistency::Latest).await.unwrap();
     for store in &stores {
         wait_until("it knows everything", || async {
@@ -158,7 +158,7 @@ async fn i1_long_stalled_commit_is_applied_once() {
     // Every commit now waits for a standby that never connects.
     set("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
     let put = StoreTransaction::new().put(
-        ObjectKey::new(Kind::Setting, "a"),
+        ObjectKey::new(ObjectKind::Setting, "a"),
         ObjectPrecondition::Absent,
         "{}",
     );

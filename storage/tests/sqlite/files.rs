@@ -3,7 +3,7 @@
 use std::{fs, io::Write, process::Command};
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, Store, StoreOperation, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, Store, StoreOperation, StoreTransaction,
 };
 
 use super::open;
@@ -29,7 +29,7 @@ async fn no_data_is_lost_when_others_open_and_close_the_file() {
     let path = directory.path().join("hermod.db");
     let store = open(&path).await;
     for number in 1..=3 {
-        let key = ObjectKey::new(Kind::Setting, format!("s{number}"));
+        let key = ObjectKey::new(ObjectKind::Setting, format!("s{number}"));
         let put = StoreTransaction::new().put(key, ObjectPrecondition::Absent, "{}");
         store
             .submit(vec![StoreOperation::Commit(put)])

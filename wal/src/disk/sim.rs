@@ -172,7 +172,7 @@ impl SimDisk {
     }
 
     /// Limits the total size of all files.
-    pub fn set_room(&self, bytes: Option<u64>) {
+    pub fn set_capacity(&self, bytes: Option<u64>) {
         self.state().capacity = bytes;
     }
 

@@ -1,5 +1,5 @@
 use hermod_storage::{
-    Kind,
+    ObjectKind,
     registry::{AccessRole, UserSession},
 };
 use serde_json::json;
@@ -42,7 +42,7 @@ async fn session_cookie_is_http_only_and_same_site() {
     assert!(response.header("set-cookie").unwrap().ends_with("; Secure"));
     // The store never holds the cookie value itself.
     let token = cookie.split([':', ';']).nth(1).unwrap();
-    for object in api.registry.all(Kind::Session).await.unwrap() {
+    for object in api.registry.all(ObjectKind::Session).await.unwrap() {
         assert!(!object.key.id.contains(token));
         assert!(!String::from_utf8_lossy(&object.document).contains(token));
     }
@@ -53,7 +53,7 @@ async fn sessions_expire_on_idle_and_absolute_timeouts() {
     let (api, ann) = TestApi::start_with_admin().await;
     let hour = 60 * 60 * 1000;
     let now = api.registry.store().now_ms();
-    let key = api.registry.all(Kind::Session).await.unwrap()[0]
+    let key = api.registry.all(ObjectKind::Session).await.unwrap()[0]
         .key
         .id
         .clone();
@@ -247,7 +247,7 @@ async fn api_tokens_are_shown_once_and_authenticate() {
     let listed = api.get(&bob, "/api/tokens").await.json();
     assert_eq!(listed["data"][0]["id"], id);
     assert!(!listed.to_string().contains(&token[4..]));
-    for object in api.registry.all(Kind::Token).await.unwrap() {
+    for object in api.registry.all(ObjectKind::Token).await.unwrap() {
         assert!(!String::from_utf8_lossy(&object.document).contains(&token[4..]));
     }
     // A token is limited by its owner's current role.

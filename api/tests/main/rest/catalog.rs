@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use hermod_storage::{AuditQuery, Kind, registry::AccessRole};
+use hermod_storage::{AuditQuery, ObjectKind, registry::AccessRole};
 use serde_json::json;
 
 use super::harness::{TestApi, workflow};
@@ -139,7 +139,7 @@ async fn i10_secrets_are_encrypted_and_never_returned() {
     );
 
     // The secret appears in neither the store, the audit log nor any response.
-    for kind in Kind::ALL {
+    for kind in ObjectKind::ALL {
         for object in api.registry.all(*kind).await.unwrap() {
             let text = String::from_utf8_lossy(&object.document).into_owned();
             assert!(!text.contains(SECRET), "{}", object.key);
@@ -312,7 +312,7 @@ async fn save_fails_without_store_encryption_key() {
         (503, "HMD-0134".to_owned())
     );
     assert!(response.header("retry-after").is_some());
-    assert!(api.registry.all(Kind::Sink).await.unwrap().is_empty());
+    assert!(api.registry.all(ObjectKind::Sink).await.unwrap().is_empty());
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Users' unpublished workflow drafts.
 
 use hermod_storage::{
-    AuditQuery, Kind, ReadConsistency,
+    AuditQuery, ObjectKind, ReadConsistency,
     registry::{AccessRole, DRAFTS_MAX},
 };
 use serde_json::{Value, json};
@@ -49,7 +49,7 @@ async fn drafts_are_per_user_and_list_other_authors() {
     assert!(has_draft(&api, &ann).await);
     let entries = api.registry.entries(&AuditQuery::default()).await.unwrap();
     let is_draft =
-        |entry: &hermod_storage::AuditEntry| entry.draft.entity_kind == Kind::Draft.as_str();
+        |entry: &hermod_storage::AuditEntry| entry.draft.entity_kind == ObjectKind::Draft.as_str();
     assert!(!entries.iter().any(is_draft), "drafts are not journaled");
 }
 

@@ -9,7 +9,7 @@ use hermod_api::{
     LogLevel, LogLine,
     platform::{EdgeMessageCount, WorkflowState, WorkflowStatus},
 };
-use hermod_storage::{AuditQuery, Kind, registry::AccessRole};
+use hermod_storage::{AuditQuery, ObjectKind, registry::AccessRole};
 use serde_json::{Value, json};
 
 use super::harness::{TestApi, TestCaller};
@@ -172,7 +172,7 @@ async fn i10_settings_redact_secrets() {
     assert_eq!(echoed.status, 200);
     let entity = api
         .registry
-        .get(Kind::Setting, "notifications")
+        .get(ObjectKind::Setting, "notifications")
         .await
         .unwrap();
     assert!(entity.document["value"]["smtp_password"]["$sealed"].is_string());

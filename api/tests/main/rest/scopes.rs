@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, Revision, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, Revision, StoreTransaction,
     registry::{AccessRole, RegistryError},
 };
 use serde_json::{Value, json};
@@ -15,14 +15,14 @@ use super::{
 
 /// Object kinds, each with its scope and a marker string that only the stored object of that kind
 /// contains.
-const AREAS: [(Kind, &str, &str); 7] = [
-    (Kind::Workflow, "workflows", "in-the-workflow"),
-    (Kind::Source, "sources", "in-the-source"),
-    (Kind::Sink, "sinks", "in-the-sink"),
-    (Kind::Schema, "schemas", "in-the-schema"),
-    (Kind::Worker, "workers", "in-the-worker"),
-    (Kind::User, "users", "in-the-user"),
-    (Kind::Setting, "settings", "in-the-setting"),
+const AREAS: [(ObjectKind, &str, &str); 7] = [
+    (ObjectKind::Workflow, "workflows", "in-the-workflow"),
+    (ObjectKind::Source, "sources", "in-the-source"),
+    (ObjectKind::Sink, "sinks", "in-the-sink"),
+    (ObjectKind::Schema, "schemas", "in-the-schema"),
+    (ObjectKind::Worker, "workers", "in-the-worker"),
+    (ObjectKind::User, "users", "in-the-user"),
+    (ObjectKind::Setting, "settings", "in-the-setting"),
 ];
 
 async fn token(api: &TestApi, admin: &TestCaller, scopes: &[&str]) -> TestCaller {
@@ -203,23 +203,32 @@ async fn deleting_user_deletes_drafts_and_denied_transaction_writes_nothing() {
     let caller = caller.if_match(&api.get(&caller, "/api/users/bob").await);
     let deleted = api.send(&caller, "DELETE", "/api/users/bob", "").await;
     assert_eq!(deleted.status, 204);
-    assert!(api.registry.all(Kind::Draft).await.unwrap().is_empty());
+    assert!(
+        api.registry
+            .all(ObjectKind::Draft)
+            .await
+            .unwrap()
+            .is_empty()
+    );
 
     let registry = api.registry.with_write_check(|key| match key.kind {
-        Kind::Sink => Err("no sinks".to_owned()),
+        ObjectKind::Sink => Err("no sinks".to_owned()),
         _ => Ok(()),
     });
     let transaction = StoreTransaction::new()
         .put(
-            ObjectKey::new(Kind::Source, "a"),
+            ObjectKey::new(ObjectKind::Source, "a"),
             ObjectPrecondition::Any,
             "{}",
         )
-        .delete(ObjectKey::new(Kind::Sink, "b"), ObjectPrecondition::Any);
+        .delete(
+            ObjectKey::new(ObjectKind::Sink, "b"),
+            ObjectPrecondition::Any,
+        );
     let denied = registry.commit(transaction).await;
     assert!(
         matches!(denied, Err(RegistryError::Denied { .. })),
         "{denied:?}"
     );
-    assert!(registry.all(Kind::Source).await.unwrap().is_empty());
+    assert!(registry.all(ObjectKind::Source).await.unwrap().is_empty());
 }

@@ -12,7 +12,7 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_storage::{
-    AuditEntry, AuditQuery, Kind, Lease, MemoryStore, ObjectKey, ObjectRange,
+    AuditEntry, AuditQuery, Lease, MemoryStore, ObjectKey, ObjectKind, ObjectRange,
     OperationOutcome as StoreAnswer, ReadConsistency, Store, StoreError, StoreErrorKind,
     StoreHealth, StoreObject, StoreOperation, StoreWatch, registry::AccessRole,
 };
@@ -206,7 +206,13 @@ async fn worker_registration_issues_no_token() {
     let created = api.post(&ann, "/api/workers", &json!({"id": "w1"})).await;
     assert_eq!(created.status, 201);
     assert!(created.json().get("token").is_none());
-    assert!(api.registry.all(Kind::Token).await.unwrap().is_empty());
+    assert!(
+        api.registry
+            .all(ObjectKind::Token)
+            .await
+            .unwrap()
+            .is_empty()
+    );
 }
 
 #[tokio::test]
@@ -221,7 +227,7 @@ async fn encryption_failure_does_not_store_plaintext() {
         api.put(&new, "/api/settings/oidc", &setting).await.status,
         503
     );
-    assert!(api.registry.all(Kind::Sink).await.unwrap().is_empty());
+    assert!(api.registry.all(ObjectKind::Sink).await.unwrap().is_empty());
     assert!(api.registry.settings().await.unwrap().is_empty());
 }
 

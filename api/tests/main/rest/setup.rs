@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use hermod_api::{SetupOffer, create_first_administrator, offer_setup};
-use hermod_storage::{Kind, MemoryStore, registry::SetupToken};
+use hermod_storage::{MemoryStore, ObjectKind, registry::SetupToken};
 use serde_json::json;
 
 use super::harness::{PASSWORD, TestApi, TestCaller, caller_from_login};
@@ -53,7 +53,7 @@ async fn setup_token_creates_one_administrator_and_is_single_use() {
 async fn setup_token_expires_and_is_stored_only_as_hash() {
     let api = TestApi::start().await;
     let token = create_setup_token(&api).await;
-    for object in api.registry.all(Kind::Setting).await.unwrap() {
+    for object in api.registry.all(ObjectKind::Setting).await.unwrap() {
         let text = String::from_utf8(object.document.to_vec()).unwrap();
         assert!(!text.contains(&token));
     }

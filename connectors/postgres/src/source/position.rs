@@ -146,7 +146,7 @@ pub(crate) enum PgCdcOffset {
 impl PostgresCdcPosition {
     /// Returns a position that restarts CDC with a new slot and snapshot, regardless of any gap.
     #[must_use]
-    pub fn begin_anew(mut self) -> Self {
+    pub fn restart_snapshot(mut self) -> Self {
         self.anew = true;
         self
     }

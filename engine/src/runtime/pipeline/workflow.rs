@@ -165,7 +165,7 @@ impl Workflow {
     }
 
     /// Retries an unreachable sink immediately. Returns whether the sink exists.
-    pub fn try_sink(&self, sink: &str) -> bool {
+    pub fn retry_sink(&self, sink: &str) -> bool {
         let flow = self.find_flow(sink);
         flow.inspect(|flow| flow.retry_now()).is_some()
     }
@@ -233,7 +233,7 @@ impl Workflow {
     ///
     /// # Errors
     /// Fails if the source rejects the command or is not running.
-    pub async fn ask_source(&self, command: SourceCommand) -> Result<(), ConnectorError> {
+    pub async fn command_source(&self, command: SourceCommand) -> Result<(), ConnectorError> {
         self.shared.source_control.send_command(command).await
     }
 
@@ -307,7 +307,7 @@ impl Workflow {
     ///
     /// # Errors
     /// See [`Self::replay`].
-    pub async fn replay_saying(
+    pub async fn replay_with_payloads(
         &self,
         overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {

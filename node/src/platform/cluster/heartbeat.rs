@@ -2,7 +2,7 @@
 
 use hermod_api::platform::DiskSpace;
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreOperation, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreOperation, StoreTransaction,
 };
 use serde_json::{Map, Value, json};
 
@@ -20,7 +20,7 @@ pub(crate) async fn heartbeat_operation(
     core: &PlatformContext,
     is_leaving: bool,
 ) -> Option<StoreOperation> {
-    let key = ObjectKey::new(Kind::Worker, core.guid.as_str());
+    let key = ObjectKey::new(ObjectKind::Worker, core.guid.as_str());
     let existing = core.store().get(&key, ReadConsistency::Local).await.ok()?;
     let mut document: Map<String, Value> = existing
         .as_ref()

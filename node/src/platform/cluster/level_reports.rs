@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
-    registry::WorkerRecord,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreObject,
+    StoreTransaction, registry::WorkerRecord,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -74,7 +74,7 @@ pub(crate) async fn follow(core: &PlatformContext, stop: CancellationToken) {
 }
 
 fn own_key(core: &PlatformContext) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!("{PREFIX}{}", core.node_hex()))
+    ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{}", core.node_hex()))
 }
 
 /// Publishes this node's level, and returns whether the write succeeded.
@@ -97,7 +97,7 @@ async fn publish(core: &PlatformContext) -> bool {
 async fn refresh(core: &PlatformContext) -> bool {
     let reports = core
         .registry()
-        .below(Kind::Setting, PREFIX, ReadConsistency::Local);
+        .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
     let (Ok(reports), Ok(workers)) = (reports.await, core.registry().workers().await) else {
         return false;
     };
@@ -175,7 +175,7 @@ mod tests {
     fn ignores_worker_records_older_than_report() {
         let worker = |id: &str, revision: u64, version: &str| {
             let object = StoreObject {
-                key: ObjectKey::new(Kind::Worker, id),
+                key: ObjectKey::new(ObjectKind::Worker, id),
                 version: Revision(revision),
                 created_ms: 0,
                 changed_ms: 0,

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use hermod_api::{CallDirection, WorkerGateway};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    Kind, RemoteStoreServer, StoreKey,
+    ObjectKind, RemoteStoreServer, StoreKey,
     channel::{
         BoxedIo, ConnectionSide, NodeTlsIdentity, RpcError, RpcHandler, RpcRequest, RpcTopic,
         RpcTunnelClient, RpcTunnelServer,
@@ -42,7 +42,7 @@ const PURPOSE: &[u8] = b"hermod worker registration v1";
 const TOKEN_FILE: &str = "worker.token";
 
 /// Object kinds that workers may not read.
-const RESTRICTED_KINDS: &[Kind] = &[Kind::User, Kind::Token, Kind::Session];
+const RESTRICTED_KINDS: &[ObjectKind] = &[ObjectKind::User, ObjectKind::Token, ObjectKind::Session];
 
 /// How long a worker may take to identify itself.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -15,7 +15,7 @@ use hermod_api::{
     platform::{DocumentDiagnostic, EndpointClaim},
 };
 use hermod_storage::{
-    Kind, ObjectKey, ReadConsistency, StoreEvent,
+    ObjectKey, ObjectKind, ReadConsistency, StoreEvent,
     registry::{self, MetadataRegistry},
 };
 use serde_json::Value;
@@ -212,7 +212,10 @@ impl EndpointDirectory {
                 };
                 let is_relevant = |event: &StoreEvent| match event {
                     StoreEvent::Object { key, .. } => {
-                        matches!(key.kind, Kind::Workflow | Kind::Source | Kind::Sink)
+                        matches!(
+                            key.kind,
+                            ObjectKind::Workflow | ObjectKind::Source | ObjectKind::Sink
+                        )
                     }
                     StoreEvent::Lease { .. } => false,
                     StoreEvent::Lagged => true,
@@ -228,7 +231,7 @@ impl EndpointDirectory {
 
 /// Waits until this node's replica of the store has applied everything that is committed.
 async fn wait_for_latest(registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
-    let any = ObjectKey::new(Kind::Setting, "");
+    let any = ObjectKey::new(ObjectKind::Setting, "");
     registry.store().get(&any, ReadConsistency::Latest).await?;
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use hermod_api::ErrorCode;
 use hermod_storage::{
-    EncryptionError, Kind, MetadataState, ObjectKey, RaftRepairError, RaftStore, SqlStore,
+    EncryptionError, MetadataState, ObjectKey, ObjectKind, RaftRepairError, RaftStore, SqlStore,
     SqliteStore, Store as _, StoreArchive, StoreError, StoreKey, StoreObject,
 };
 use serde_json::json;
@@ -98,7 +98,7 @@ pub(crate) fn rekey(
     let counts = archive.rekey(old, new)?;
     let (now_ms, version) = (archive.state.now_ms(), archive.state.revision());
     archive.replace(StoreObject {
-        key: ObjectKey::new(Kind::Setting, key::SETTING),
+        key: ObjectKey::new(ObjectKind::Setting, key::SETTING),
         version,
         created_ms: now_ms,
         changed_ms: now_ms,

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use hermod_api::{AccessPolicy, ErrorCode};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreKey, StoreObject, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreKey, StoreObject,
+    StoreTransaction,
     channel::{RpcHandler, RpcRequest, RpcTopic},
     registry::{self, RegistryEntity},
 };
@@ -113,7 +114,7 @@ async fn try_obtain(
     local: &mut LocalStoreKey,
     path: &Path,
 ) -> Result<Option<StoreKey>, ObtainKeyError> {
-    let setting = ObjectKey::new(Kind::Setting, SETTING);
+    let setting = ObjectKey::new(ObjectKind::Setting, SETTING);
     let object = metadata.store.get(&setting, ReadConsistency::Latest).await;
     let object = object.map_err(|error| ObtainKeyError::Retryable(error.to_string()))?;
     let expected = object.as_ref().map(fingerprint).transpose()?;
@@ -173,7 +174,7 @@ async fn try_obtain(
             // I10: a new installation is restricted from its first transaction. An upgraded one
             // never reaches this point.
             let policy = json!({"value": AccessPolicy::default().to_value()}).to_string();
-            let policy_key = ObjectKey::new(Kind::Setting, AccessPolicy::SETTING);
+            let policy_key = ObjectKey::new(ObjectKind::Setting, AccessPolicy::SETTING);
             let transaction = StoreTransaction::new()
                 .put(setting, ObjectPrecondition::Absent, document)
                 .put(policy_key, ObjectPrecondition::Any, policy);

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use hermod_api::platform::{PlatformError, PlatformErrorKind, StreamBacklog};
-use hermod_storage::{AuditEntryDraft, Kind, ObjectPrecondition, StoreTransaction};
+use hermod_storage::{AuditEntryDraft, ObjectKind, ObjectPrecondition, StoreTransaction};
 use serde_json::json;
 
 use super::worker::{ReportedDisk, lost_marker_key};
@@ -16,11 +16,11 @@ use crate::platform::{
 pub(crate) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, PlatformError> {
     let registry = core.registry();
     let disks = registry
-        .all(Kind::Backlog)
+        .all(ObjectKind::Backlog)
         .await
         .map_err(|error| from_registry_error(&error))?;
     let barred = registry
-        .all(Kind::Barred)
+        .all(ObjectKind::Barred)
         .await
         .map_err(|error| from_registry_error(&error))?;
     let barred: HashSet<_> = barred.into_iter().map(|object| object.key.id).collect();

@@ -3,7 +3,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_sdk::Position;
-use hermod_storage::{Kind, ObjectKey, ReadConsistency};
+use hermod_storage::{ObjectKey, ObjectKind, ReadConsistency};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -56,7 +56,7 @@ impl StoredSourceCheckpoint {
 
 /// Returns the key of the checkpoint of a workflow's source.
 pub(crate) fn checkpoint_key(workflow: &str, source: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Checkpoint, format!("{workflow}/{source}"))
+    ObjectKey::new(ObjectKind::Checkpoint, format!("{workflow}/{source}"))
 }
 
 /// Returns whether the store holds a stateful workflow's operator state, so that another node can

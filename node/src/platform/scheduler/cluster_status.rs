@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_storage::{
-    Kind, ObjectKey, ReadConsistency, StoreObject,
+    ObjectKey, ObjectKind, ReadConsistency, StoreObject,
     registry::{workflow_id_from_lease, workflow_lease_name},
 };
 
@@ -48,7 +48,7 @@ pub(crate) async fn reported(
     core: &PlatformContext,
     only: Option<&[&str]>,
 ) -> BTreeMap<String, StoredWorkflowStatus> {
-    let objects = objects(core, Kind::Status, only).await.into_iter();
+    let objects = objects(core, ObjectKind::Status, only).await.into_iter();
     let reported = objects.filter_map(|object| StoredWorkflowStatus::read(&object));
     reported
         .map(|reported| (reported.status.workflow.clone(), reported))
@@ -56,7 +56,11 @@ pub(crate) async fn reported(
 }
 
 /// Returns the objects of a kind that is keyed by workflow ID, for all workflows or the given ones.
-async fn objects(core: &PlatformContext, kind: Kind, only: Option<&[&str]>) -> Vec<StoreObject> {
+async fn objects(
+    core: &PlatformContext,
+    kind: ObjectKind,
+    only: Option<&[&str]>,
+) -> Vec<StoreObject> {
     let Some(ids) = only else {
         return core.registry().all(kind).await.unwrap_or_default();
     };
@@ -100,7 +104,7 @@ pub(crate) async fn explain_unassigned(
     only: Option<&[&str]>,
 ) {
     let leased = leased_workflows(core, only).await;
-    let mut unassigned = objects(core, Kind::Workflow, only).await;
+    let mut unassigned = objects(core, ObjectKind::Workflow, only).await;
     unassigned.retain(|object| !leased.contains(&*object.key.id));
     if !unassigned.is_empty() {
         let pool = WorkerPool::read(core).await;

@@ -7,7 +7,7 @@ use std::{collections::HashMap, time::Duration};
 use hermod_engine::{SourcePlan, WorkflowPlan};
 use hermod_sdk::{SourceContext, SourceFactory, SourceOpener, Text};
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ impl SourceResourceRecord {
             .map_or(0, u64::from_be_bytes);
         let (workflow, source) = (&self.workflow, &self.source);
         ObjectKey::new(
-            Kind::Setting,
+            ObjectKind::Setting,
             format!("{PREFIX}{workflow}/{source}/{number:016x}"),
         )
     }
@@ -146,7 +146,7 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
         }
         let records = core
             .registry()
-            .below(Kind::Setting, PREFIX, ReadConsistency::Local)
+            .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local)
             .await;
         let records = records.unwrap_or_default();
         for object in &records {
@@ -198,7 +198,10 @@ pub(crate) async fn run_cleanup(core: &PlatformContext, stop: CancellationToken)
 /// cannot be determined.
 async fn is_needed(core: &PlatformContext, resource: &SourceResourceRecord) -> bool {
     let registry = core.registry();
-    let workflow = match registry.find(Kind::Workflow, &resource.workflow).await {
+    let workflow = match registry
+        .find(ObjectKind::Workflow, &resource.workflow)
+        .await
+    {
         Ok(Some(workflow)) => workflow,
         Ok(None) => return false,
         Err(_) => return true,
@@ -230,7 +233,7 @@ fn is_used_by_another_workflow(records: &[StoreObject], resource: &SourceResourc
 }
 
 async fn remove(core: &PlatformContext, resource: &SourceResourceRecord) -> Result<(), String> {
-    let owner = ObjectKey::new(Kind::Source, resource.source.as_str());
+    let owner = ObjectKey::new(ObjectKind::Source, resource.source.as_str());
     let document = core.decrypt_document(&owner, resource.document.clone())?;
     let configured = catalog::configure(
         hermod_api::platform::ConnectorDirection::Source,

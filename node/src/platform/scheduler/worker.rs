@@ -23,7 +23,7 @@ use std::{
 
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{TaskGroup, WorkflowOutcome};
-use hermod_storage::{Kind, StoreEvent, StoreWatch, registry::AuditAction};
+use hermod_storage::{ObjectKind, StoreEvent, StoreWatch, registry::AuditAction};
 use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
 use tokio::{
     sync::mpsc,
@@ -543,7 +543,7 @@ async fn changed(watch: &mut StoreWatch) {
     let affects_assignment = |event: &StoreEvent| match event {
         StoreEvent::Object { key, .. } => matches!(
             key.kind,
-            Kind::Workflow | Kind::Source | Kind::Sink | Kind::Worker
+            ObjectKind::Workflow | ObjectKind::Source | ObjectKind::Sink | ObjectKind::Worker
         ),
         StoreEvent::Lease { .. } | StoreEvent::Lagged => true,
     };

@@ -9,7 +9,7 @@ use hermod_api::{
 };
 use hermod_sdk::PushProtocol;
 use hermod_storage::{
-    Kind, ReadConsistency, StoreRole,
+    ObjectKind, ReadConsistency, StoreRole,
     registry::{self, RegistryEntity},
 };
 
@@ -127,12 +127,12 @@ async fn workflow_leases(core: &PlatformContext) -> Result<(usize, bool), regist
         .filter(|lease| lease.live_owner(now_ms).is_some())
         .filter_map(|lease| registry::workflow_id_from_lease(&lease.name))
         .collect();
-    for workflow in core.registry().all(Kind::Workflow).await? {
+    for workflow in core.registry().all(ObjectKind::Workflow).await? {
         let id: &str = &workflow.key.id;
         if owned.contains(id) || !RegistryEntity::read(&workflow)?.is("active") {
             continue;
         }
-        let status = core.registry().find(Kind::Status, id).await?;
+        let status = core.registry().find(ObjectKind::Status, id).await?;
         if status.is_none_or(|status| status.text("state") != Some("completed")) {
             return Ok((owned.len(), false));
         }

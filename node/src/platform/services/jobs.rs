@@ -19,7 +19,7 @@ use hermod_api::platform::{
     self, DeadLetterJobOptions, JobState, PlatformError, PlatformErrorKind,
     extended::ExtendedDeadLetterJob,
 };
-use hermod_storage::{AuditEntryDraft, Kind, registry::AuditAction};
+use hermod_storage::{AuditEntryDraft, ObjectKind, registry::AuditAction};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
@@ -186,7 +186,7 @@ impl JobService {
     /// Marks the jobs that this node was coordinating before it restarted as interrupted.
     pub(crate) async fn mark_interrupted(&self) {
         let registry = self.core.registry();
-        let objects = match registry.all(Kind::Job).await {
+        let objects = match registry.all(ObjectKind::Job).await {
             Ok(objects) => objects,
             Err(error) => return tracing::warn!(%error, "cannot read jobs from the previous run"),
         };

@@ -19,7 +19,7 @@ use std::{
 
 use hermod_api::{ErrorCode, SchemaError, import_schemas, platform::EndpointClaim};
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, StoreErrorKind, StoreKey,
+    ObjectKey, ObjectKind, ObjectPrecondition, StoreErrorKind, StoreKey,
     registry::{
         self, AuditAction, ConnectorReferences, ConnectorWrite, MANAGED_FIELDS, WorkflowWrite,
         members_of,
@@ -183,7 +183,7 @@ async fn report_removed_files(
             Ok(_) | Err(registry::RegistryError::Conflict { .. }) => {}
             Err(error) => return Err(error),
         }
-        if let Some(entity) = registry.latest(Kind::Workflow, &id).await? {
+        if let Some(entity) = registry.latest(ObjectKind::Workflow, &id).await? {
             let (active, file) = (entity.is("active"), record.file);
             tracing::warn!(
                 workflow = id,
@@ -235,7 +235,7 @@ impl DocumentProvisioner<'_> {
                 result => return result,
             }
         }
-        let key = ObjectKey::new(Kind::Workflow, self.id);
+        let key = ObjectKey::new(ObjectKind::Workflow, self.id);
         Err(registry::RegistryError::Contended(key).into())
     }
 
@@ -256,7 +256,7 @@ impl DocumentProvisioner<'_> {
         &self,
         changes: &ProvisionChanges,
     ) -> Result<EndpointClaim, ProvisionError> {
-        let parts = |kind: Kind| -> Vec<Value> {
+        let parts = |kind: ObjectKind| -> Vec<Value> {
             let parts = changes.parts.iter().filter(|part| part.key.kind == kind);
             let with_id = |part: &ConnectorWrite| {
                 let mut document = Value::Object(part.document.clone());
@@ -265,7 +265,7 @@ impl DocumentProvisioner<'_> {
             };
             parts.map(with_id).collect()
         };
-        let mut bundle = json!({"workflow": changes.workflow, "sources": parts(Kind::Source), "sinks": parts(Kind::Sink)});
+        let mut bundle = json!({"workflow": changes.workflow, "sources": parts(ObjectKind::Source), "sinks": parts(ObjectKind::Sink)});
         bundle["workflow"]["id"] = self.id.into();
         let claim = self.core.paths.claim(self.core.registry(), &bundle).await;
         claim.map_err(|conflicts| {
@@ -299,7 +299,7 @@ impl DocumentProvisioner<'_> {
             ),
         };
         self.ensure_compatible()?;
-        let present = registry.latest(Kind::Workflow, self.id).await?;
+        let present = registry.latest(ObjectKind::Workflow, self.id).await?;
         let deleted = present.is_none()
             && matches!(&baseline, ProvisionBaseline::History(history) if history.was_declared);
         let present = present.map(|present| (present.version, present.document));
@@ -485,7 +485,11 @@ impl DocumentProvisioner<'_> {
 
     /// Logs how a workflow has drifted from its unchanged file.
     async fn log_drift(&self, record: &ProvisionRecord) -> Result<(), ProvisionError> {
-        let present = self.core.registry().find(Kind::Workflow, self.id).await?;
+        let present = self
+            .core
+            .registry()
+            .find(ObjectKind::Workflow, self.id)
+            .await?;
         let declared = self.bundle.pointer("/workflow/active") != Some(&Value::Bool(false));
         let left = match &present {
             None => "deleted",

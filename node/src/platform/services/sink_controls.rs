@@ -9,7 +9,7 @@ use std::{
 use hermod_api::platform::{
     PAUSED_SINKS_KEY_PREFIX, PlatformError, PlatformErrorKind, SinkControlCommand,
 };
-use hermod_storage::{Kind, ReadConsistency, StoreObject};
+use hermod_storage::{ObjectKind, ReadConsistency, StoreObject};
 use serde_json::{Map, Value};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -29,7 +29,7 @@ fn parse_paused(object: &StoreObject) -> Option<(String, BTreeSet<String>)> {
 
 async fn load_paused(core: &PlatformContext) -> Option<BTreeMap<String, BTreeSet<String>>> {
     let objects = core.registry().below(
-        Kind::Setting,
+        ObjectKind::Setting,
         PAUSED_SINKS_KEY_PREFIX,
         ReadConsistency::Local,
     );

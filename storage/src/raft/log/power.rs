@@ -25,7 +25,7 @@ use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::runtime::{Builder, Runtime};
 
 use super::{RaftLogEntry, RaftLogId, RaftLogStore, RaftVote, next_index};
-use crate::raft::types::{RaftCommand, RaftProposal};
+use crate::raft::type_config::{RaftCommand, RaftProposal};
 
 const STATES: u64 = 10_000;
 const ROUNDS: usize = 6;

@@ -1,6 +1,10 @@
 //! Reads log entries: recent ones from memory, older ones from the segments.
 
-use std::{fmt::Debug, ops::Bound, ops::RangeBounds, sync::Arc};
+use std::{
+    fmt::Debug,
+    ops::{Bound, RangeBounds},
+    sync::Arc,
+};
 
 use hermod_wal::{LogReadError, LogReadLimit, ReadVisibility, Seq};
 use openraft::{OptionalSend, RaftLogReader};
@@ -8,7 +12,7 @@ use openraft::{OptionalSend, RaftLogReader};
 use super::{RaftLogState, RaftLogStore, SharedRaftLog};
 use crate::raft::{
     codec,
-    types::{Group, RaftLogEntry, RaftStorageError, RaftStorageIoError},
+    type_config::{Group, RaftLogEntry, RaftStorageError, RaftStorageIoError},
 };
 
 /// Maximum bytes of entries sent to a follower at once, unless a single entry is larger.

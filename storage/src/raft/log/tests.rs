@@ -6,7 +6,7 @@ use openraft::{
 use tempfile::TempDir;
 
 use super::*;
-use crate::raft::{state_machine::MetadataStateMachine, types::RaftStorageError};
+use crate::raft::{state_machine::MetadataStateMachine, type_config::RaftStorageError};
 
 struct TestStoreBuilder;
 

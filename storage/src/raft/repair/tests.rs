@@ -6,7 +6,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::{
-    Kind, ObjectKey, ObjectPrecondition, RaftOptions, ReadConsistency, Store, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, RaftOptions, ReadConsistency, Store,
+    StoreTransaction,
     channel::{RpcChannel, RpcError, RpcRequest},
     registry::MetadataRegistry,
 };
@@ -28,7 +29,7 @@ async fn open(dir: &Path) -> Result<Arc<RaftStore>, RaftError> {
 }
 
 fn key(id: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, id)
+    ObjectKey::new(ObjectKind::Setting, id)
 }
 
 async fn put(

@@ -11,7 +11,7 @@ use super::StateMachineData;
 use crate::raft::{
     RaftError,
     codec::{self, RaftCodecError},
-    types::{RaftSnapshotMeta, next_index},
+    type_config::{RaftSnapshotMeta, next_index},
 };
 
 const MAGIC: &[u8; 4] = b"HMSN";

@@ -5,8 +5,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::{
-    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, Revision, StoreTransaction,
-    raft::{codec, types::RaftCommand},
+    ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, Revision, StoreTransaction,
+    raft::{codec, type_config::RaftCommand},
 };
 
 fn id(index: u64) -> RaftLogId {
@@ -14,7 +14,7 @@ fn id(index: u64) -> RaftLogId {
 }
 
 fn put(serial: u64, key: &str) -> RaftCommand {
-    let key = ObjectKey::new(Kind::Setting, key);
+    let key = ObjectKey::new(ObjectKind::Setting, key);
     RaftCommand {
         proposer: 9,
         serial,

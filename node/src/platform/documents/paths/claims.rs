@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use hermod_api::platform::DocumentDiagnostic;
-use hermod_storage::{Kind, ObjectKey};
+use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
 
 use super::index::{EndpointIndex, IndexedPart, IndexedWorkflow, WorkflowEndpoint};
@@ -19,7 +19,7 @@ impl ProposedChange {
     pub(super) fn from_bundle(bundle: &Value) -> Self {
         let id = |document: &Value| document["id"].as_str().unwrap_or_default().to_owned();
         let mut parts = HashMap::new();
-        for (list, kind) in [("sources", Kind::Source), ("sinks", Kind::Sink)] {
+        for (list, kind) in [("sources", ObjectKind::Source), ("sinks", ObjectKind::Sink)] {
             for (index, part) in bundle[list].as_array().into_iter().flatten().enumerate() {
                 if let Some(document) = part.as_object() {
                     let entry = (
@@ -137,8 +137,8 @@ mod tests {
         for (id, is_active) in [("a", false), ("b", true)] {
             let stored = bundle(id, "orders", is_active);
             let documents = [
-                (Kind::Workflow, &stored["workflow"]),
-                (Kind::Source, &stored["sources"][0]),
+                (ObjectKind::Workflow, &stored["workflow"]),
+                (ObjectKind::Source, &stored["sources"][0]),
             ];
             for (kind, document) in documents {
                 index.insert(&ObjectKey::new(kind, id), document.as_object().unwrap());

@@ -7,7 +7,7 @@ use std::{
 
 use hermod_sdk::PushProtocol;
 use hermod_storage::{
-    Kind, ObjectKey, Revision,
+    ObjectKey, ObjectKind, Revision,
     registry::{self, ConnectorReferences, MetadataRegistry, RegistryEntity},
 };
 use serde_json::{Map, Value};
@@ -40,8 +40,8 @@ pub(super) struct IndexedPart {
 }
 
 impl IndexedPart {
-    pub(super) fn from_document(kind: Kind, document: &Map<String, Value>) -> Self {
-        if kind == Kind::Sink {
+    pub(super) fn from_document(kind: ObjectKind, document: &Map<String, Value>) -> Self {
+        if kind == ObjectKind::Sink {
             return Self {
                 endpoint: catalog::stream(document).map(WorkflowEndpoint::Stream),
                 members: registry::members_of(document),
@@ -101,7 +101,7 @@ impl EndpointIndex {
     ) -> Result<(), registry::RegistryError> {
         let mut present = HashSet::with_capacity(self.revisions.len());
         // Read workflows first, so that all of their sources are visible afterward.
-        for kind in [Kind::Workflow, Kind::Source, Kind::Sink] {
+        for kind in [ObjectKind::Workflow, ObjectKind::Source, ObjectKind::Sink] {
             for object in registry.all(kind).await? {
                 if self.revisions.get(&object.key) != Some(&object.version) {
                     // Parsing many documents without yielding would starve the store's tasks.
@@ -118,7 +118,7 @@ impl EndpointIndex {
         }
         let removed = self.revisions.extract_if(|key, _| !present.contains(key));
         for (key, _) in removed {
-            if key.kind == Kind::Workflow {
+            if key.kind == ObjectKind::Workflow {
                 self.workflows.remove(&*key.id);
             } else {
                 self.parts.remove(&key);
@@ -128,7 +128,7 @@ impl EndpointIndex {
     }
 
     pub(super) fn insert(&mut self, key: &ObjectKey, document: &Map<String, Value>) {
-        if key.kind == Kind::Workflow {
+        if key.kind == ObjectKind::Workflow {
             let workflow = IndexedWorkflow::from_document(document);
             self.workflows.insert(key.id.to_string(), workflow);
         } else {

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use hermod_api::ErrorCode;
-use hermod_storage::{Kind, ReadConsistency, StoreError, StoreErrorKind, registry};
+use hermod_storage::{ObjectKind, ReadConsistency, StoreError, StoreErrorKind, registry};
 use serde_json::Value;
 
 use crate::{
@@ -140,7 +140,10 @@ async fn find_holder(
     let until_ms = lease.as_ref().filter(|_| owner.is_some());
     let until_ms = until_ms.map_or(0, |lease| lease.until_ms);
     // Older versions take no lease on the ID, and only send heartbeats.
-    let worker = core.registry().latest(Kind::Worker, &core.guid).await?;
+    let worker = core
+        .registry()
+        .latest(ObjectKind::Worker, &core.guid)
+        .await?;
     let number = |name: &str| worker.as_ref()?.document.get(name).and_then(Value::as_u64);
     let other = worker.as_ref().and_then(|worker| worker.text("node"));
     let is_other = other.is_some_and(|node| node != core.node_hex());

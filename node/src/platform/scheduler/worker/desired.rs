@@ -7,7 +7,7 @@ use std::{
 
 use hermod_api::platform::WorkflowState;
 use hermod_storage::{
-    Kind, Lease, LeaseOwner, ObjectKey, ReadConsistency, Revision, StoreObject,
+    Lease, LeaseOwner, ObjectKey, ObjectKind, ReadConsistency, Revision, StoreObject,
     registry::{self, ConnectorReferences, RegistryEntity, WorkerRecord},
 };
 use serde_json::{Map, Value};
@@ -285,7 +285,7 @@ impl DesiredStateReader {
         }
         // A new schema version takes effect immediately if the workflow references the latest.
         if let Some((name, None)) = registry::referenced_schema(&cached.document) {
-            let key = ObjectKey::new(Kind::Schema, name);
+            let key = ObjectKey::new(ObjectKind::Schema, name);
             let since = self.connections.get(&key).map_or(NONE, |part| part.since);
             parts.insert(key, since);
         }
@@ -320,7 +320,7 @@ impl DesiredStateReader {
     }
 
     async fn read_workflows(&mut self) -> Result<(), registry::RegistryError> {
-        let objects = self.core.registry().all(Kind::Workflow).await?;
+        let objects = self.core.registry().all(ObjectKind::Workflow).await?;
         let ids: HashSet<&str> = objects.iter().map(|object| &*object.key.id).collect();
         self.workflows.retain(|id, _| ids.contains(id.as_str()));
         self.completed.retain(|id, _| ids.contains(id.as_str()));
@@ -358,7 +358,7 @@ impl DesiredStateReader {
 
     async fn read_connections(&mut self) -> Result<(), registry::RegistryError> {
         let mut seen = HashSet::new();
-        for kind in [Kind::Source, Kind::Sink, Kind::Schema] {
+        for kind in [ObjectKind::Source, ObjectKind::Sink, ObjectKind::Schema] {
             for object in self.core.registry().all(kind).await? {
                 let cached = self.connections.get(&object.key);
                 if cached.is_none_or(|part| part.revision != object.version) {
@@ -380,7 +380,7 @@ impl DesiredStateReader {
 
     /// Reads which workflows have completed, on any node.
     async fn read_completed(&mut self) -> Result<(), registry::RegistryError> {
-        for object in self.core.registry().all(Kind::Status).await? {
+        for object in self.core.registry().all(ObjectKind::Status).await? {
             let cached = self.statuses.get(&*object.key.id);
             if cached.is_none_or(|(revision, _)| *revision != object.version) {
                 let completed = completed_at(&read(&object));

@@ -10,7 +10,7 @@ use std::{
 use futures_util::future::join_all;
 use hermod_engine::{BufferBacklog, Workflow, WorkflowOutcome};
 use hermod_storage::{
-    Kind, ObjectKey, ReadConsistency,
+    ObjectKey, ObjectKind, ReadConsistency,
     registry::{RegistryEntity, workflow_id_from_lease, workflow_lease_name},
 };
 use tokio::{task::JoinSet, time::Instant};
@@ -52,7 +52,7 @@ fn drain_lease(stream: &str) -> String {
 
 /// Returns the key of the marker that declares a stream lost.
 pub(crate) fn lost_marker_key(workflow: &str, stream: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Barred, format!("{workflow}/{stream}"))
+    ObjectKey::new(ObjectKind::Barred, format!("{workflow}/{stream}"))
 }
 
 impl OrphanDrainer {
@@ -165,7 +165,7 @@ impl OrphanDrainer {
         }
         let found = core
             .registry()
-            .find(Kind::Workflow, &backlog.workflow)
+            .find(ObjectKind::Workflow, &backlog.workflow)
             .await;
         let Some(entity) = found.map_err(|error| error.to_string())? else {
             return Err("its workflow no longer exists".to_owned());

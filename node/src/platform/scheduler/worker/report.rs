@@ -14,7 +14,7 @@ use bytes::Bytes;
 use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
 use hermod_engine::{PositionReplica, SourcePlan, Workflow};
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
+    ObjectKey, ObjectKind, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
     StoreOperation, StoreTransaction,
 };
 use serde::{Deserialize, Serialize};
@@ -459,7 +459,7 @@ impl WorkerReporter {
             reported_ms: self.core.store().now_ms(),
             streams: streams.clone(),
         };
-        let key = ObjectKey::new(Kind::Backlog, self.core.node_hex());
+        let key = ObjectKey::new(ObjectKind::Backlog, self.core.node_hex());
         let transaction =
             StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(disk).to_string());
         operations.push(StoreOperation::Commit(transaction));
@@ -486,7 +486,7 @@ fn status_operation(status: &ExtendedWorkflowStatus, revision: WorkflowRevision)
     let mut document = json!(status);
     document["revision"] = revision.revision.0.into();
     let mut transaction = StoreTransaction::new().put(
-        ObjectKey::new(Kind::Status, status.workflow.as_str()),
+        ObjectKey::new(ObjectKind::Status, status.workflow.as_str()),
         ObjectPrecondition::Any,
         document.to_string(),
     );

@@ -6,7 +6,7 @@ use hermod_api::platform::{
     DiscoveryResponse, DocumentDiagnostic, extended,
 };
 use hermod_sdk::access::ResourceUse;
-use hermod_storage::{Kind, ObjectKey};
+use hermod_storage::{ObjectKey, ObjectKind};
 use serde_json::Value;
 
 use super::ApiBackend;
@@ -35,8 +35,8 @@ impl ConnectorService for ApiBackend {
         document: &Value,
     ) -> Vec<DocumentDiagnostic> {
         let kind = match direction {
-            ConnectorDirection::Source => Kind::Source,
-            ConnectorDirection::Sink => Kind::Sink,
+            ConnectorDirection::Source => ObjectKind::Source,
+            ConnectorDirection::Sink => ObjectKind::Sink,
         };
         let owner = ObjectKey::new(kind, document["id"].as_str().unwrap_or_default());
         let decrypted = self.core.decrypt_document(&owner, document.clone());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use hermod_api::{ErrorCode, FirstAdministratorError};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    Kind,
+    ObjectKind,
     registry::{self, AdministratorRecovery},
 };
 use serde_json::{Value, json};
@@ -113,7 +113,7 @@ impl PlatformControlHandler {
         audit: &registry::AuditAction,
     ) -> Result<AdministratorRecovery, registry::RegistryError> {
         let registry = self.core.registry();
-        let current = registry.latest(Kind::User, &pending.user).await?;
+        let current = registry.latest(ObjectKind::User, &pending.user).await?;
         let changed_ms =
             current.and_then(|user| user.document.get("password_changed_ms")?.as_u64());
         // Other members may have kept running meanwhile, or this one crashed after applying the

@@ -2,7 +2,7 @@
 
 use hermod_api::{platform::ConnectorDirection, secret_pointers};
 use hermod_storage::{
-    Kind, ObjectKey, Revision,
+    ObjectKey, ObjectKind, Revision,
     registry::{ConnectorReferences, auxiliary_sinks, lookup_sources, rename_member},
 };
 use serde_json::{Map, Value, json};
@@ -33,8 +33,8 @@ pub(super) async fn read(
     let mut connections: Vec<ProvisionedConnection> = Vec::new();
     let mut renamed = Vec::new();
     for (side, kind, direction) in [
-        ("sources", Kind::Source, ConnectorDirection::Source),
-        ("sinks", Kind::Sink, ConnectorDirection::Sink),
+        ("sources", ObjectKind::Source, ConnectorDirection::Source),
+        ("sinks", ObjectKind::Sink, ConnectorDirection::Sink),
     ] {
         let listed = bundle.get(side).and_then(Value::as_array);
         for declared in listed.into_iter().flatten() {
@@ -45,7 +45,7 @@ pub(super) async fn read(
                     .await?;
             if let Some(scoped_id) = &scoped_id {
                 rename(workflow, kind, &id, scoped_id);
-                if kind == Kind::Sink {
+                if kind == ObjectKind::Sink {
                     renamed.push((id.clone(), scoped_id.clone()));
                 }
                 document.insert("id".to_owned(), scoped_id.as_str().into());
@@ -66,7 +66,7 @@ pub(super) async fn read(
     }
     for connection in connections
         .iter_mut()
-        .filter(|one| one.key.kind == Kind::Sink)
+        .filter(|one| one.key.kind == ObjectKind::Sink)
     {
         for (from, to) in &renamed {
             rename_member(&mut connection.document, from, to);
@@ -80,7 +80,7 @@ pub(super) async fn read(
 /// workflow's.
 async fn scoped_id_if_needed(
     core: &PlatformContext,
-    kind: Kind,
+    kind: ObjectKind,
     direction: ConnectorDirection,
     workflow: &Map<String, Value>,
     document: &Map<String, Value>,
@@ -106,8 +106,9 @@ async fn scoped_id_if_needed(
 }
 
 /// Rewrites a workflow's references to a source or sink.
-fn rename(workflow: &mut Map<String, Value>, kind: Kind, from: &str, to: &str) {
-    let lookups = lookup_sources(workflow).filter(|(_, id)| kind == Kind::Source && *id == from);
+fn rename(workflow: &mut Map<String, Value>, kind: ObjectKind, from: &str, to: &str) {
+    let lookups =
+        lookup_sources(workflow).filter(|(_, id)| kind == ObjectKind::Source && *id == from);
     let lookups: Vec<usize> = lookups.map(|(index, _)| index).collect();
     let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
     for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
@@ -123,7 +124,8 @@ fn rename(workflow: &mut Map<String, Value>, kind: Kind, from: &str, to: &str) {
             *source = to.into();
         }
     }
-    let auxiliary = auxiliary_sinks(workflow).filter(|(_, id)| kind == Kind::Sink && *id == from);
+    let auxiliary =
+        auxiliary_sinks(workflow).filter(|(_, id)| kind == ObjectKind::Sink && *id == from);
     let auxiliary: Vec<_> = auxiliary.map(|(keys, _)| keys).collect();
     for keys in auxiliary {
         let (last, before) = keys.split_last().unwrap_or((&"", &[]));

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use hermod_storage::{
-    AuditQuery, Kind, ObjectKey, ReadConsistency,
+    AuditQuery, ObjectKey, ObjectKind, ReadConsistency,
     registry::{MetadataRegistry, RegistryEntity, RegistryError, WorkflowVersionRecord},
 };
 use serde_json::{Map, Value};
@@ -83,7 +83,7 @@ impl InferredProvisionState {
 pub(super) async fn legacy_workflow_ids(
     registry: &MetadataRegistry,
 ) -> Result<BTreeSet<String>, RegistryError> {
-    let key = ObjectKey::new(Kind::Setting, SETTING);
+    let key = ObjectKey::new(ObjectKind::Setting, SETTING);
     let object = registry.store().get(&key, ReadConsistency::Latest).await?;
     let entity = object.as_ref().map(RegistryEntity::read).transpose()?;
     let ids =
@@ -148,7 +148,7 @@ mod tests {
     #[tokio::test]
     async fn listed_but_missing_workflow_counts_as_deleted() {
         let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
-        let key = ObjectKey::new(Kind::Setting, SETTING);
+        let key = ObjectKey::new(ObjectKind::Setting, SETTING);
         let written = StoreTransaction::new().put(key, ObjectPrecondition::Any, r#"{"ids":["w"]}"#);
         registry.commit(written).await.unwrap();
         let listed = legacy_workflow_ids(&registry).await.unwrap();

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreKey, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, Revision, StoreKey,
+    StoreTransaction,
     registry::{MetadataRegistry, RegistryEntity, RegistryError},
 };
 use serde::{Deserialize, Serialize};
@@ -83,7 +84,7 @@ impl ProvisionRecord {
         registry: &MetadataRegistry,
     ) -> Result<BTreeMap<String, (Self, Revision)>, RegistryError> {
         let objects = registry
-            .below(Kind::Setting, PREFIX, ReadConsistency::Latest)
+            .below(ObjectKind::Setting, PREFIX, ReadConsistency::Latest)
             .await?;
         let records = objects.into_iter().filter_map(|object| {
             let workflow = object.key.id.strip_prefix(PREFIX)?.to_owned();
@@ -201,7 +202,7 @@ impl PartFingerprints {
 }
 
 fn key(workflow: &str) -> ObjectKey {
-    ObjectKey::new(Kind::Setting, format!("{PREFIX}{workflow}"))
+    ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{workflow}"))
 }
 
 /// Returns a keyed fingerprint of a document that is independent of key order.

@@ -8,7 +8,7 @@ use hermod_alerts::{
     RULES_SETTING,
 };
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
     registry::{self, MetadataRegistry},
 };
 use serde_json::{Value, json};
@@ -42,9 +42,11 @@ async fn evaluate(
 ) -> Result<(), registry::RegistryError> {
     let core = &singleton.core;
     let rules = rules(core.registry()).await?;
-    let objects = core
-        .registry()
-        .below(Kind::Setting, ALERT_KEY_PREFIX, ReadConsistency::Latest);
+    let objects = core.registry().below(
+        ObjectKind::Setting,
+        ALERT_KEY_PREFIX,
+        ReadConsistency::Latest,
+    );
     let (mut alerts, mut versions) = (BTreeMap::new(), BTreeMap::new());
     for object in objects.await? {
         if let Ok(alert) = serde_json::from_slice::<Alert>(&object.document) {
@@ -64,7 +66,7 @@ async fn evaluate(
 /// Loads the alert rules. An unparsable setting must have bypassed the API, and falls back to the
 /// defaults.
 async fn rules(registry: &MetadataRegistry) -> Result<AlertRules, registry::RegistryError> {
-    let setting = registry.find(Kind::Setting, RULES_SETTING).await?;
+    let setting = registry.find(ObjectKind::Setting, RULES_SETTING).await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
     let rules = value.map(|value| AlertRules::read(&value));
     Ok(rules.and_then(Result::ok).unwrap_or_default())
@@ -76,10 +78,10 @@ pub(super) async fn notification(
 ) -> Result<NotificationSettings, registry::RegistryError> {
     let setting = core
         .registry()
-        .find(Kind::Setting, NOTIFICATION_SETTING)
+        .find(ObjectKind::Setting, NOTIFICATION_SETTING)
         .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
-    let key = ObjectKey::new(Kind::Setting, NOTIFICATION_SETTING);
+    let key = ObjectKey::new(ObjectKind::Setting, NOTIFICATION_SETTING);
     let opened = core.decrypt_document(&key, value.unwrap_or(Value::Null));
     Ok(NotificationSettings::new(opened.unwrap_or_else(|reason| {
         tracing::error!(reason, "cannot decrypt the notification settings");
@@ -101,7 +103,7 @@ async fn save(
     notice: Option<AlertNotification>,
     versions: &BTreeMap<String, StoreObject>,
 ) -> Result<(), registry::RegistryError> {
-    let key = |id: &str| ObjectKey::new(Kind::Setting, format!("{ALERT_KEY_PREFIX}{id}"));
+    let key = |id: &str| ObjectKey::new(ObjectKind::Setting, format!("{ALERT_KEY_PREFIX}{id}"));
     let expect = |id: &str| {
         let before = versions.get(id);
         before.map_or(ObjectPrecondition::Absent, |object| {
@@ -123,7 +125,10 @@ async fn save(
         transactions.push(change(next));
     };
     if let Some(notice) = notice {
-        let notice_key = ObjectKey::new(Kind::Setting, format!("{NOTICE_KEY_PREFIX}{}", notice.id));
+        let notice_key = ObjectKey::new(
+            ObjectKind::Setting,
+            format!("{NOTICE_KEY_PREFIX}{}", notice.id),
+        );
         let document = json!(notice).to_string();
         add(&|to| {
             to.put(

@@ -9,7 +9,7 @@ use hermod_sdk::{
     SinkWriteResult, Text,
 };
 use hermod_storage::{
-    AuditEntry, AuditQuery, Kind, ObjectKey, ObjectPrecondition, StoreTransaction,
+    AuditEntry, AuditQuery, ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction,
     registry::{AUDIT_SINK, AuditExportCursor},
 };
 use serde_json::{Value, json};
@@ -48,7 +48,7 @@ async fn configured_sink(singleton: &SingletonLease) -> Result<Option<String>, S
     let setting = singleton
         .core
         .registry()
-        .find(Kind::Setting, AUDIT_SINK)
+        .find(ObjectKind::Setting, AUDIT_SINK)
         .await;
     let setting = setting.map_err(|error| error.to_string())?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
@@ -61,7 +61,7 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
         return Ok(());
     };
     let registry = singleton.core.registry();
-    let found = registry.find(Kind::Sink, &id).await;
+    let found = registry.find(ObjectKind::Sink, &id).await;
     let found = found.map_err(|error| error.to_string())?;
     let found = found
         .ok_or_else(|| format!("`{AUDIT_SINK}` refers to sink `{id}`, which does not exist"))?;
@@ -71,7 +71,7 @@ async fn follow(singleton: &SingletonLease) -> Result<(), String> {
     let copied = copied.filter(|copied| copied.sink == id);
     let mut next = copied.map_or(0, |copied| copied.next);
     loop {
-        let current = registry.find(Kind::Sink, &id).await;
+        let current = registry.find(ObjectKind::Sink, &id).await;
         let current = current.map_err(|error| error.to_string())?;
         let is_same = current.is_some_and(|current| current.version == version);
         if !is_same || configured_sink(singleton).await?.as_ref() != Some(&id) {
@@ -103,7 +103,7 @@ async fn open(
     document: Value,
 ) -> Result<Box<dyn Sink>, String> {
     let core = &singleton.core;
-    let document = core.decrypt_document(&ObjectKey::new(Kind::Sink, id), document)?;
+    let document = core.decrypt_document(&ObjectKey::new(ObjectKind::Sink, id), document)?;
     let members = core
         .member_documents(ConnectorDirection::Sink, &document)
         .await?;

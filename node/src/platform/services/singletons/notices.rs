@@ -8,7 +8,7 @@ use hermod_alerts::{
     AlertNotification, NOTICE_KEY_PREFIX, NotificationChannel, NotificationSender,
 };
 use hermod_storage::{
-    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreTransaction, registry,
+    ObjectKey, ObjectKind, ObjectPrecondition, ReadConsistency, StoreTransaction, registry,
 };
 use serde_json::json;
 use tokio::{sync::Mutex, time::sleep};
@@ -69,9 +69,11 @@ impl NoticeDispatcher<'_> {
 
     async fn send_due(&self, channel: NotificationChannel) -> Result<(), registry::RegistryError> {
         let core = &self.duty.core;
-        let objects =
-            core.registry()
-                .below(Kind::Setting, NOTICE_KEY_PREFIX, ReadConsistency::Local);
+        let objects = core.registry().below(
+            ObjectKind::Setting,
+            NOTICE_KEY_PREFIX,
+            ReadConsistency::Local,
+        );
         for object in objects.await? {
             let Ok(notice) = serde_json::from_slice::<AlertNotification>(&object.document) else {
                 continue;
@@ -117,7 +119,11 @@ impl NoticeDispatcher<'_> {
     async fn delete_oldest(&self) -> Result<(), registry::RegistryError> {
         let registry = self.duty.core.registry();
         let objects = registry
-            .below(Kind::Setting, NOTICE_KEY_PREFIX, ReadConsistency::Local)
+            .below(
+                ObjectKind::Setting,
+                NOTICE_KEY_PREFIX,
+                ReadConsistency::Local,
+            )
             .await?;
         let surplus = objects.len().saturating_sub(RETAINED_MAX);
         for object in objects.into_iter().take(surplus) {

@@ -10,7 +10,7 @@ use hermod_api::platform::{
     ConnectorOutageStatus, WorkflowState,
     extended::{ExtendedSourceState, ExtendedWorkflowStatus},
 };
-use hermod_storage::{Kind, ReadConsistency, registry};
+use hermod_storage::{ObjectKind, ReadConsistency, registry};
 use serde_json::Value;
 
 use super::vitals::{PREFIX, STALE_AFTER_MS, VitalsReport};
@@ -117,7 +117,7 @@ async fn nodes(core: &PlatformContext) -> Result<Vec<NodeObservation>, registry:
     }
     let vitals = core
         .registry()
-        .below(Kind::Setting, PREFIX, ReadConsistency::Local);
+        .below(ObjectKind::Setting, PREFIX, ReadConsistency::Local);
     for object in vitals.await? {
         let Ok(vitals) = serde_json::from_slice::<VitalsReport>(&object.document) else {
             continue;

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_api::Tls;
-use hermod_storage::{Kind, ObjectKey, ObjectPrecondition, StoreTransaction};
+use hermod_storage::{ObjectKey, ObjectKind, ObjectPrecondition, StoreTransaction};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::sleep;
@@ -64,7 +64,7 @@ impl VitalsReporter {
 
     /// Publishes the report whenever it changes, until `stop` is cancelled.
     pub(super) async fn run(self, core: Arc<PlatformContext>, stop: CancellationToken) {
-        let key = ObjectKey::new(Kind::Setting, format!("{PREFIX}{}", core.node_hex()));
+        let key = ObjectKey::new(ObjectKind::Setting, format!("{PREFIX}{}", core.node_hex()));
         let mut last: Option<(VitalsReport, u64)> = None;
         loop {
             let (report, now_ms) = (self.measure(&core), core.store().now_ms());

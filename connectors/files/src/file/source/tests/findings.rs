@@ -33,7 +33,7 @@ async fn each_detected_setting_names_its_override_key() {
 async fn reports_csv_file_configured_as_json() {
     let finding = first_finding(b"id;name\n1;Ann\n", RecordFormat::Ndjson).await;
     assert!(
-        finding.contains("not valid JSON") && finding.ends_with("(`format`)"),
+        finding.contains("not JSON") && finding.ends_with("(`format`)"),
         "{finding}"
     );
     let finding = first_finding(b"\n{\"id\": 1}\n{\"id\": 2}\n", RecordFormat::Ndjson).await;

@@ -1,0 +1,3 @@
+//! Everything that exists only for programs written against released versions.
+
+mod methods;

@@ -1,0 +1,22 @@
+//! Former names of public methods. Each forwards to the method that replaced it.
+
+#[cfg(feature = "sim")]
+use crate::disk::SimDisk;
+use crate::{Log, LogCapacityFuture};
+
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+impl SimDisk {
+    #[deprecated(note = "NEW=set_capacity")]
+    pub fn set_room(&self, bytes: Option<u64>) {
+        self.set_capacity(bytes);
+    }
+}
+
+#[doc(hidden)]
+impl Log {
+    #[deprecated(note = "NEW=wait_for_capacity")]
+    pub fn room(&self) -> LogCapacityFuture {
+        self.wait_for_capacity()
+    }
+}
