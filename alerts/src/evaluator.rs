@@ -53,7 +53,7 @@ impl AlertEvaluator {
             let id = Alert::id(finding.kind, &finding.subject);
             present.insert(id.clone());
             self.last_seen.insert(id.clone(), now_ms);
-            let firing = alerts.get(&id).filter(|alert| alert.lasts());
+            let firing = alerts.get(&id).filter(|alert| alert.is_firing());
             let alert = if let Some(firing) = firing {
                 self.pending_since.remove(&id);
                 let mut alert = firing.clone();
@@ -91,7 +91,7 @@ impl AlertEvaluator {
     }
 
     fn resolve_if_cleared(&mut self, alert: &Alert, now_ms: u64, update: &mut AlertUpdate) {
-        if !alert.lasts() {
+        if !alert.is_firing() {
             return;
         }
         let seen = *self.last_seen.entry(alert.id.clone()).or_insert(now_ms);
@@ -186,7 +186,7 @@ mod tests {
                 }],
                 nodes: Vec::new(),
             };
-            let update = self.watch.look(&self.alerts, &snapshot, &self.rules);
+            let update = self.watch.update(&self.alerts, &snapshot, &self.rules);
             for alert in update.kept {
                 self.alerts.insert(alert.id.clone(), alert);
             }
@@ -241,7 +241,7 @@ mod tests {
         alert.silenced_until_ms = Some(1_000_000);
         assert_eq!(harness.evaluate(100, 6), []);
         assert_eq!(harness.evaluate(200, 0), []);
-        assert!(!harness.alerts["dead_letters.w"].lasts());
+        assert!(!harness.alerts["dead_letters.w"].is_firing());
         assert_eq!(harness.evaluate(300, 6), []);
         assert_eq!(harness.evaluate(1_000, 6), [AlertEvent::Begun]);
     }

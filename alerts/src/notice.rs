@@ -47,7 +47,7 @@ pub struct NotificationLine {
 
 impl NotificationLine {
     pub(crate) fn new(what: AlertEvent, alert: &Alert) -> Self {
-        let path = if alert.is_of_workflow() {
+        let path = if alert.is_workflow_alert() {
             format!("/workflows/{}", alert.subject)
         } else {
             "/cluster".to_owned()
@@ -268,22 +268,22 @@ mod tests {
             notice.due(1_000),
             [NotificationChannel::Email, NotificationChannel::Slack]
         );
-        notice.tried(NotificationChannel::Email, 1_000, Ok(()));
-        notice.tried(
+        notice.record_attempt(NotificationChannel::Email, 1_000, Ok(()));
+        notice.record_attempt(
             NotificationChannel::Slack,
             1_000,
             Err("no route".to_owned()),
         );
         assert_eq!(notice.due(1_000), []);
         assert_eq!(notice.due(16_000), [NotificationChannel::Slack]);
-        notice.tried(
+        notice.record_attempt(
             NotificationChannel::Slack,
             16_000,
             Err("no route".to_owned()),
         );
         assert_eq!(notice.due(45_999), []);
         assert_eq!(notice.due(46_000), [NotificationChannel::Slack]);
-        notice.tried(
+        notice.record_attempt(
             NotificationChannel::Slack,
             1_000 + RETRY_WINDOW_MS,
             Err("no route".to_owned()),

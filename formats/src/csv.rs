@@ -157,7 +157,7 @@ impl CsvDecoding {
             decimal_comma: self.decimal_comma,
             encoding: self.encoding.as_deref().and_then(told::encoding),
             line_end: self.line_end,
-            ..RecordOptions::nothing(RecordFormat::Csv)
+            ..RecordOptions::unset(RecordFormat::Csv)
         }
     }
 }

@@ -98,7 +98,7 @@ pub(crate) fn normalize_text(
     let bytes = message.payload.bytes();
     let options = RecordOptions {
         encoding: encoding.and_then(told::encoding),
-        ..RecordOptions::nothing(RecordFormat::Ndjson)
+        ..RecordOptions::unset(RecordFormat::Ndjson)
     };
     let text = text(&bytes, &options).map_err(|error| TransformError::new(error.brief()))?;
     if text.trim_ascii().is_empty() {

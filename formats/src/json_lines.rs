@@ -63,7 +63,7 @@ impl Decoder for JsonLinesDecoding {
         let options = RecordOptions {
             json_layout: self.json_layout,
             encoding: self.encoding.as_deref().and_then(told::encoding),
-            ..RecordOptions::nothing(RecordFormat::Ndjson)
+            ..RecordOptions::unset(RecordFormat::Ndjson)
         };
         let bytes = message.payload.bytes();
         let values = BufferedRecordReader::open(&bytes, options, None);

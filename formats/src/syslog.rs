@@ -116,7 +116,7 @@ impl Decoder for SyslogDecoder {
                 Some(name) => told::encoding(name),
                 None => detect_unambiguous(&bytes),
             },
-            ..RecordOptions::nothing(RecordFormat::Raw)
+            ..RecordOptions::unset(RecordFormat::Raw)
         };
         let text = text(&bytes, &options);
         let text = text.map_err(|error| TransformError::new(error.brief()))?;

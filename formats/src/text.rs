@@ -68,7 +68,7 @@ impl Decoder for TextDecoding {
         };
         let options = RecordOptions {
             encoding,
-            ..RecordOptions::nothing(RecordFormat::Raw)
+            ..RecordOptions::unset(RecordFormat::Raw)
         };
         let lines = BufferedRecordReader::open(&bytes, options, None);
         let lines = lines.map_err(|doubt| TransformError::new(doubt.brief()))?;

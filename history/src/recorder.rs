@@ -160,7 +160,7 @@ impl HistoryRecorder {
         let mut event = HistoryEvent::at(arrival.at_ms, kind).of(&arrival.workflow);
         event.version = Some(arrival.version);
         event.from = arrival.from.map(|(node, _)| node).unwrap_or_default();
-        self.happened(event);
+        self.record_event(event);
     }
 
     /// Records a snapshot of the running workflows, the failing workflows with their errors, and
@@ -194,7 +194,7 @@ impl HistoryRecorder {
         }
         active.extend(failing.iter().map(|(workflow, reason)| {
             let event = HistoryEvent::since(now_ms, HistoryEventKind::WorkflowFailed).of(workflow);
-            event.because(reason.as_str())
+            event.with_reason(reason.as_str())
         }));
         self.add(MetricSubject::default(), at_ms, &total);
         self.update_ongoing(now_ms, active);
@@ -327,7 +327,7 @@ fn outage_events(snapshot: &WorkflowCounterSample, now_ms: u64) -> Vec<HistoryEv
         ..HistoryEvent::since(outage.since_ms, kind)
             .of(&snapshot.id)
             .part(part)
-            .because(outage.reason.as_str())
+            .with_reason(outage.reason.as_str())
     };
     let source = snapshot.trouble.iter();
     let source =
@@ -345,7 +345,7 @@ fn outage_events(snapshot: &WorkflowCounterSample, now_ms: u64) -> Vec<HistoryEv
         waiting,
         ..HistoryEvent::since(now_ms, HistoryEventKind::NoRoom)
             .of(&snapshot.id)
-            .because(reason.as_str())
+            .with_reason(reason.as_str())
     });
     source.chain(sinks).chain(no_room).collect()
 }
@@ -380,9 +380,9 @@ mod tests {
     #[test]
     fn counts_each_message_once_across_snapshots_and_runs() {
         let mut recorder = HistoryRecorder::new("n1");
-        recorder.look(5_000, &[observation(1, 10, 4)], &[], (7, 9));
-        recorder.look(9_000, &[observation(1, 30, 30)], &[], (6, 9));
-        let batch = recorder.news();
+        recorder.observe(5_000, &[observation(1, 10, 4)], &[], (7, 9));
+        recorder.observe(9_000, &[observation(1, 30, 30)], &[], (6, 9));
+        let batch = recorder.take_updates();
         assert_eq!(ingested(&batch), 30);
         let total = &batch.figures[&(MetricSubject::default(), 0)];
         assert_eq!(
@@ -390,13 +390,13 @@ mod tests {
             (30, 6, 6)
         );
         assert_eq!(total.errors, 5);
-        recorder.look(70_000, &[observation(2, 3, 3)], &[], (6, 9));
-        let batch = recorder.news();
+        recorder.observe(70_000, &[observation(2, 3, 3)], &[], (6, 9));
+        let batch = recorder.take_updates();
         assert_eq!(ingested(&batch), 3);
         assert_eq!(batch.figures[&(MetricSubject::default(), 70_000)].errors, 0);
-        recorder.take_back(batch);
-        recorder.look(75_000, &[observation(2, 4, 4)], &[], (6, 9));
-        assert_eq!(ingested(&recorder.news()), 4);
+        recorder.restore_updates(batch);
+        recorder.observe(75_000, &[observation(2, 4, 4)], &[], (6, 9));
+        assert_eq!(ingested(&recorder.take_updates()), 4);
     }
 
     #[test]
@@ -406,10 +406,10 @@ mod tests {
             errors: 0,
             ..observation(1, 0, 0)
         };
-        recorder.look(1_000, std::slice::from_ref(&idle), &[], (0, 0));
-        assert_eq!(recorder.news().figures.len(), 2);
-        recorder.look(6_000, &[idle], &[], (0, 0));
-        assert_eq!(recorder.news().figures.len(), 1);
+        recorder.observe(1_000, std::slice::from_ref(&idle), &[], (0, 0));
+        assert_eq!(recorder.take_updates().figures.len(), 2);
+        recorder.observe(6_000, &[idle], &[], (0, 0));
+        assert_eq!(recorder.take_updates().figures.len(), 1);
     }
 
     #[test]
@@ -421,15 +421,15 @@ mod tests {
             reason: "connection refused".to_owned(),
             failures: 3,
         });
-        recorder.look(5_000, &[failing_sink.clone()], &[], (0, 0));
-        let started = recorder.news().events;
+        recorder.observe(5_000, &[failing_sink.clone()], &[], (0, 0));
+        let started = recorder.take_updates().events;
         assert_eq!(started.len(), 1);
         assert_eq!((started[0].at_ms, started[0].until_ms), (4_000, None));
-        recorder.look(10_000, &[failing_sink], &[], (0, 0));
-        assert_eq!(recorder.news().events, []);
+        recorder.observe(10_000, &[failing_sink], &[], (0, 0));
+        assert_eq!(recorder.take_updates().events, []);
         let failing = [("other".to_owned(), "no table".to_owned())];
-        recorder.look(15_000, &[observation(1, 50, 50)], &failing, (0, 0));
-        let events = recorder.news().events;
+        recorder.observe(15_000, &[observation(1, 50, 50)], &failing, (0, 0));
+        let events = recorder.take_updates().events;
         let ended = events
             .iter()
             .find(|event| event.kind == HistoryEventKind::SinkAway)
@@ -441,7 +441,7 @@ mod tests {
                 .iter()
                 .any(|event| event.kind == HistoryEventKind::WorkflowFailed)
         );
-        recorder.look(20_000, &[], &[], (0, 0));
-        assert_eq!(recorder.news().events[0].until_ms, Some(20_000));
+        recorder.observe(20_000, &[], &[], (0, 0));
+        assert_eq!(recorder.take_updates().events[0].until_ms, Some(20_000));
     }
 }

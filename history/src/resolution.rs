@@ -50,14 +50,14 @@ impl MetricResolution {
     pub(crate) fn retention_for(self, subjects: u64) -> u64 {
         let rows: u64 = Self::ALL
             .iter()
-            .map(|resolution| resolution.kept_seconds() / resolution.seconds())
+            .map(|resolution| resolution.retention_seconds() / resolution.seconds())
             .sum();
         let required_bytes = rows * ROW_BYTES * subjects.max(1);
         if required_bytes <= BYTES_MAX {
-            return self.kept_seconds();
+            return self.retention_seconds();
         }
         // Always retain a few intervals, regardless of the number of subjects.
-        (self.kept_seconds() * BYTES_MAX / required_bytes).max(10 * self.seconds())
+        (self.retention_seconds() * BYTES_MAX / required_bytes).max(10 * self.seconds())
     }
 
     pub(crate) const fn number(self) -> i64 {
@@ -76,7 +76,7 @@ impl MetricResolution {
         let fits = |resolution: &Self| {
             let age = now_ms.saturating_sub(from_ms) / 1_000;
             let span = until_ms.saturating_sub(from_ms) / 1_000;
-            age <= resolution.kept_seconds() + resolution.seconds()
+            age <= resolution.retention_seconds() + resolution.seconds()
                 && span / resolution.seconds() <= STEPS_MAX
         };
         Self::ALL.into_iter().find(fits).unwrap_or(Self::Hour)
@@ -107,9 +107,9 @@ mod tests {
         for resolution in MetricResolution::ALL {
             assert_eq!(
                 resolution.retention_for(subjects),
-                resolution.kept_seconds()
+                resolution.retention_seconds()
             );
-            assert!(resolution.retention_for(20_000) < resolution.kept_seconds() / 7);
+            assert!(resolution.retention_for(20_000) < resolution.retention_seconds() / 7);
             assert!(resolution.retention_for(u64::from(u32::MAX)) >= 10 * resolution.seconds());
         }
     }

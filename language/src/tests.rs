@@ -28,7 +28,7 @@ fn compile_errors(text: &str, purpose: ProgramPurpose) -> String {
 fn evaluate_condition(text: &str, message: &mut Message) -> Result<bool, String> {
     let program = Program::compile(text, ProgramPurpose::Condition, "");
     let program = program.unwrap_or_else(|diagnostics| panic!("{text}\n{diagnostics}"));
-    program.holds(message).map_err(|error| error.to_string())
+    program.matches(message).map_err(|error| error.to_string())
 }
 
 #[test]

@@ -94,10 +94,10 @@ impl CompatibilityLevel {
                 found.extend(changes.into_iter().map(incompatible));
             };
             if checks_backward {
-                add(true, new.lost_from(version));
+                add(true, new.breaking_changes_from(version));
             }
             if checks_forward {
-                add(false, version.lost_from(new));
+                add(false, version.breaking_changes_from(new));
             }
         }
         found

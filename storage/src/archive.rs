@@ -459,7 +459,7 @@ mod tests {
     fn rekey_reencrypts_deeply_nested_secrets() {
         let (old, new) = (StoreKey::generate().unwrap(), StoreKey::generate().unwrap());
         let key = ObjectKey::new(ObjectKind::Sink, "a");
-        let sealed = old.seal(&key.to_string(), b"open sesame").unwrap();
+        let sealed = old.encrypt(&key.to_string(), b"open sesame").unwrap();
         let (open, close) = ("[".repeat(300), "]".repeat(300));
         let document = format!("{open}{{\"$sealed\":\"{sealed}\"}}{close}");
         let mut state = MetadataState::new();

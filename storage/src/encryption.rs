@@ -245,7 +245,7 @@ impl StoreKey {
                 return Ok(0);
             }
             let plaintext = Zeroizing::new(value.to_string());
-            let text = self.seal(context, plaintext.as_bytes())?;
+            let text = self.encrypt(context, plaintext.as_bytes())?;
             *value = Value::Object(Map::from_iter([(SEALED.to_owned(), text.into())]));
             return Ok(1);
         };
@@ -334,7 +334,7 @@ impl StoreKey {
             let Some((context, Ok(plaintext))) = opened else {
                 return Ok((0, 1));
             };
-            let text = new.seal(context, &plaintext)?;
+            let text = new.encrypt(context, &plaintext)?;
             *document = Value::Object(Map::from_iter([(SEALED.to_owned(), text.into())]));
             return Ok((1, 0));
         }

@@ -185,7 +185,7 @@ impl RemoteStoreClient {
         let body = result.map_err(|error| self.record_failure(&error))?;
         let reply: RemoteStoreReply = codec::decode(&body).map_err(|error| {
             let message = "cannot decode the response from the node that hosts the store";
-            StoreError::new(StoreErrorKind::Unknown, message).because(error)
+            StoreError::new(StoreErrorKind::Unknown, message).with_source(error)
         })?;
         self.record_response(reply.outlook.clone());
         Ok(reply)

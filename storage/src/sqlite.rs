@@ -152,7 +152,7 @@ impl SqliteStore {
     ) -> Result<(), StoreError> {
         let opened = open::open(&options).await;
         let mut opened = opened.map_err(|error| {
-            StoreError::new(StoreErrorKind::Invalid, error.to_string()).because(error)
+            StoreError::new(StoreErrorKind::Invalid, error.to_string()).with_source(error)
         })?;
         let filled = rows::import_state(&mut opened.connection, state, replaced).await;
         let is_empty = filled.map_err(|error| error::to_store_error(error, "written"))?;

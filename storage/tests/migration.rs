@@ -34,7 +34,7 @@ async fn import_into(
 ) -> (Arc<dyn Store>, MetadataState) {
     let store: Arc<dyn Store> = match backend {
         0 => {
-            RaftStore::found(directory, ("n1", None), state)
+            RaftStore::bootstrap(directory, ("n1", None), state)
                 .await
                 .unwrap();
             let options = RaftOptions::new(directory, "n1", Arc::new(UnreachableChannel));

@@ -163,9 +163,12 @@ fn append_is_busy_until_pending_bytes_drain() {
         }
     };
     assert_eq!(rejected, AppendError::Busy);
-    assert!(!log.room().wait_timeout(Duration::from_millis(20)));
+    assert!(
+        !log.wait_for_capacity()
+            .wait_timeout(Duration::from_millis(20))
+    );
     disk.hold_syncs(false);
-    log.room().wait();
+    log.wait_for_capacity().wait();
     tickets.push(start_append(&log, a, b"last"));
     let count = tickets.len() as u64;
     for ticket in tickets {

@@ -193,7 +193,10 @@ fn i1_abandoned_new_segment_does_not_truncate_later_writes() {
             continue;
         }
         rejected += 1;
-        assert!(log.room().wait_timeout(Duration::from_secs(20)));
+        assert!(
+            log.wait_for_capacity()
+                .wait_timeout(Duration::from_secs(20))
+        );
         append(&log, a, &[b"small"]);
         let acknowledged = log.bounds(a).unwrap().durable;
         for seed in 0..10 {
@@ -211,7 +214,7 @@ fn i8_full_disk_rejects_appends_and_recovers_automatically() {
     let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     append(&log, a, &[b"0"]);
-    disk.set_room(Some(disk.bytes() + (200 << 10)));
+    disk.set_capacity(Some(disk.bytes() + (200 << 10)));
     let mut written = 1;
     let rejected = loop {
         match commit_batch(&log, |batch| batch.append(a, &[1; 3000])) {
@@ -227,9 +230,15 @@ fn i8_full_disk_rejects_appends_and_recovers_automatically() {
         commit_batch(&log, |batch| batch.append(a, b"no")).unwrap_err(),
         AppendError::Full
     );
-    assert!(!log.room().wait_timeout(Duration::from_millis(50)));
-    disk.set_room(None);
-    assert!(log.room().wait_timeout(Duration::from_secs(20)));
+    assert!(
+        !log.wait_for_capacity()
+            .wait_timeout(Duration::from_millis(50))
+    );
+    disk.set_capacity(None);
+    assert!(
+        log.wait_for_capacity()
+            .wait_timeout(Duration::from_secs(20))
+    );
     append(&log, a, &[b"yes"]);
     assert_eq!(read_all(&log, a, Seq::ZERO).len() as u64, written + 1);
     drop(log);
@@ -270,7 +279,10 @@ fn i8_reserved_batches_succeed_when_full_and_trim_frees_space() {
         batch.reserved();
     })
     .unwrap();
-    assert!(log.room().wait_timeout(Duration::from_secs(20)));
+    assert!(
+        log.wait_for_capacity()
+            .wait_timeout(Duration::from_secs(20))
+    );
     append(&log, a, &[b"again"]);
     assert_eq!(log.state(), LogWriteState::Open);
     assert_eq!(read_all(&log, dead, Seq::ZERO).len(), 10);
@@ -303,7 +315,9 @@ fn i8_small_quota_has_space_again_after_trim() {
                 batch.reserved();
             })
             .unwrap();
-            let has_space = log.room().wait_timeout(Duration::from_secs(20));
+            let has_space = log
+                .wait_for_capacity()
+                .wait_timeout(Duration::from_secs(20));
             assert!(has_space, "{quota_mib} MiB, round {round}: no room again");
             assert!(log.stats().disk_bytes <= quota, "{quota_mib} MiB");
         }
@@ -322,7 +336,10 @@ fn i8_out_of_space_within_segment_fails_group_without_poisoning_log() {
         ..SimFaultPlan::default()
     };
     assert_eq!(append_with_faults(&disk, &log, faults), AppendError::Full);
-    assert!(log.room().wait_timeout(Duration::from_secs(20)));
+    assert!(
+        log.wait_for_capacity()
+            .wait_timeout(Duration::from_secs(20))
+    );
     assert!(!matches!(log.state(), LogWriteState::Poisoned { .. }));
     append(&log, a, &[b"1"]);
     assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"0", b"1"]);

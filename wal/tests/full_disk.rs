@@ -100,7 +100,8 @@ fn write(log: &Log, acknowledged: &AtomicU64, stop: &AtomicBool) {
         match commit_batch(log, |batch| batch.append(stream, &record(n))) {
             Ok(_) => acknowledged.store(n + 1, Ordering::Relaxed),
             Err(AppendError::Full) => {
-                log.room().wait_timeout(Duration::from_millis(100));
+                log.wait_for_capacity()
+                    .wait_timeout(Duration::from_millis(100));
             }
             Err(error) => panic!("{error}"),
         }

@@ -259,7 +259,7 @@ fn opening_reads_only_the_newest_segment() {
         batch.append(a, &record);
         match log.append(batch) {
             Ok(_ticket) => {}
-            Err(_) => log.room().wait(),
+            Err(_) => log.wait_for_capacity().wait(),
         }
     }
     log.close().unwrap();

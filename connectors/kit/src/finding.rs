@@ -5,8 +5,8 @@ use hermod_sdk::{ConnectorError, FindingSeverity, PreflightFinding};
 /// Converts an error and its hint into a finding.
 pub fn finding(weight: FindingSeverity, error: &ConnectorError) -> PreflightFinding {
     let finding = PreflightFinding::new(weight, error.to_string());
-    match error.mend() {
-        Some(hint) => finding.with_mend(hint),
+    match error.remedy() {
+        Some(hint) => finding.with_remedy(hint),
         None => finding,
     }
 }

@@ -95,14 +95,14 @@ fn with_hint(error: MysqlSessionError) -> ConnectorError {
         Some(1046 | 1049) => "specify an existing database in `dbname` or in the connection string",
         Some(1969 | 3024) => {
             return ConnectorError::from(error)
-                .with_mend("create an index on the ordering columns, or increase `timeout_ms`");
+                .with_remedy("create an index on the ordering columns, or increase `timeout_ms`");
         }
         _ => return error.into(),
     };
     let is_denied = matches!(error.code(), Some(1044 | 1045 | 1142 | 1143 | 1698));
     ConnectorError::new(ErrorKind::Auth, error.to_string())
         .denied_if(is_denied)
-        .with_mend(fix)
+        .with_remedy(fix)
 }
 
 fn mark(kind: ColumnKind, value: &[u8]) -> SqlCursorValue {
@@ -216,7 +216,7 @@ impl SqlQueryReader for MysqlReader {
         if placeholders > 0 {
             let message = "`query` contains parameter placeholders, which are not supported";
             return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("remove the `?`: Hermod wraps the query in its own filter to skip rows it has already read"));
+                .with_remedy("remove the `?`: Hermod wraps the query in its own filter to skip rows it has already read"));
         }
         let mut description = SqlResultDescription::default();
         let database = self.fetch_all("SELECT DATABASE()").await?;
@@ -267,8 +267,9 @@ impl SqlQueryReader for MysqlReader {
             });
             let Some((column, writer)) = described else {
                 let message = format!("column `{name}` has an unsupported type");
-                return Err(ConnectorError::new(ErrorKind::Auth, message)
-                    .with_mend("use a `query` that omits the column or casts it to another type"));
+                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
+                    "use a `query` that omits the column or casts it to another type",
+                ));
             };
             self.columns.push((column.kind, writer));
             description.columns.push(column);

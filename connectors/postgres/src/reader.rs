@@ -86,7 +86,7 @@ fn query_error(error: Error) -> ConnectorError {
         _ => return connector_error(error),
     };
     let message = format!("PostgreSQL error: {} ({code})", db.message());
-    connector_error(error).reworded(message).with_mend(remedy)
+    connector_error(error).reworded(message).with_remedy(remedy)
 }
 
 impl PostgresReader {
@@ -205,7 +205,7 @@ impl SqlQueryReader for PostgresReader {
         if !statement.params().is_empty() {
             let message = "`query` contains parameter placeholders, but no values are bound";
             return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("remove `$1`; Hermod wraps the query in its own filter for rows that were already read"));
+                .with_remedy("remove `$1`; Hermod wraps the query in its own filter for rows that were already read"));
         }
         let driver_column = statement.columns();
         let join_with = |value: &dyn Fn(&tokio_postgres::Column) -> String| {

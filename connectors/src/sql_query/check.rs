@@ -59,13 +59,13 @@ pub(super) async fn check(
         );
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, text)
-                .with_mend("CAST it in a `query`, unless all values have the same length"),
+                .with_remedy("CAST it in a `query`, unless all values have the same length"),
         );
     }
     if poller.reader.open_transactions().await?.is_none() {
         let hint = poller.reader.open_transactions_hint();
         findings.push(
-            PreflightFinding::new(FindingSeverity::Warning, NO_TRANSACTION_INFO).with_mend(hint),
+            PreflightFinding::new(FindingSeverity::Warning, NO_TRANSACTION_INFO).with_remedy(hint),
         );
     }
     Ok(findings)

@@ -191,7 +191,7 @@ impl SqlQueryConfig {
             None => {
                 let message = "cannot determine the type of database from the connection string";
                 return Err(ConnectorError::new(ErrorKind::Auth, message)
-                    .with_mend("set `driver` to `postgres`, `mysql` or `sqlite`"));
+                    .with_remedy("set `driver` to `postgres`, `mysql` or `sqlite`"));
             }
         })
     }

@@ -244,7 +244,8 @@ fn find_column(description: &SqlResultDescription, name: &str) -> Result<Column,
             "column `{name}` does not exist; the available columns are `{}`",
             names.join("`, `")
         );
-        ConnectorError::new(ErrorKind::Auth, message).with_mend("correct `by` in the `lookup` step")
+        ConnectorError::new(ErrorKind::Auth, message)
+            .with_remedy("correct `by` in the `lookup` step")
     })
 }
 

@@ -30,7 +30,7 @@ impl SqlSortOrder {
                 "table `{}` has no key that uniquely identifies its rows",
                 description.table
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                 "set `key` to columns that are unique together, or add a primary key to the table",
             ));
         }
@@ -51,7 +51,7 @@ impl SqlSortOrder {
                     type_name(&description.columns[at])
                 );
                 return Err(ConnectorError::new(ErrorKind::Auth, message)
-                    .with_mend("use an incrementing number or a timestamp"));
+                    .with_remedy("use an incrementing number or a timestamp"));
             }
             columns.push(at);
         }
@@ -98,7 +98,7 @@ fn sortable_column_index(
             .collect();
         let message = format!("column `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend(format!("use one of `{}`", available.join("`, `"))));
+            .with_remedy(format!("use one of `{}`", available.join("`, `"))));
     };
     let column = &description.columns[at];
     // A float is compared with more digits than it displays, and an enum is compared in a different
@@ -114,7 +114,7 @@ fn sortable_column_index(
             type_name(column)
         );
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("use a different column, or CAST it in a `query`"));
+            .with_remedy("use a different column, or CAST it in a `query`"));
     }
     Ok(at)
 }

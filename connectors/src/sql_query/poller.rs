@@ -246,7 +246,7 @@ impl SqlQueryPoller {
         let names = self.order.names(&self.description).join("`, `");
         let message = format!("two rows have the same value of `{names}`");
         Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("set `key` to columns that uniquely identify a row"))
+            .with_remedy("set `key` to columns that uniquely identify a row"))
     }
 
     pub(super) fn set_phase(&self, phase: &'static str) {
@@ -256,7 +256,7 @@ impl SqlQueryPoller {
 
 pub(super) fn null_sort_key(name: &str) -> ConnectorError {
     let message = format!("some rows have NULL in `{name}`, which is used to order them");
-    ConnectorError::new(ErrorKind::Auth, message).with_mend(
+    ConnectorError::new(ErrorKind::Auth, message).with_remedy(
         "fill in the values, or exclude those rows with `query: SELECT … WHERE … IS NOT NULL`",
     )
 }
@@ -285,6 +285,6 @@ async fn with_timeout<T>(
     timeout(limit, statement).await.unwrap_or_else(|_| {
         let message = format!("a statement timed out after {} ms", limit.as_millis());
         Err(ConnectorError::new(ErrorKind::Unavailable, message)
-            .with_mend("create an index on the sort columns, or raise `timeout_ms`"))
+            .with_remedy("create an index on the sort columns, or raise `timeout_ms`"))
     })
 }

@@ -53,7 +53,7 @@ impl SqlQueryPosition {
             self.by.join("`, `"),
             by.join("`, `")
         );
-        Err(ConnectorError::new(ErrorKind::Corrupt, message).with_mend(
+        Err(ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
             "restore `incremental_column` and `key`, or reset the position to read all rows again",
         ))
     }

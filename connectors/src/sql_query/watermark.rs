@@ -81,7 +81,7 @@ impl SqlQueryPoller {
             let message = "the database no longer reports open transactions, so rows from one that commits \
              late would be missed";
             return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend(self.reader.open_transactions_hint()));
+                .with_remedy(self.reader.open_transactions_hint()));
         }
         self.position.sees = open.is_some();
         Ok(open)

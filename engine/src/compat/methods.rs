@@ -68,7 +68,7 @@ impl Workflow {
         &self,
         log: &Log,
         request: &ResendRequest,
-        matcher: TextMatcher,
+        matcher: fn(&crate::MessagePreview, &str) -> bool,
     ) -> Result<Option<(u64, Option<u64>)>, LogError> {
         self.resend(log, request, matcher).await
     }

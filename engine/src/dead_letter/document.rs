@@ -145,7 +145,7 @@ impl DeadLetterRef<'_> {
         let details = OpenLetterDetails {
             time_ms: letter.time_ms,
             first_time_ms: letter.first_ms(),
-            attempts: letter.attempts_in_all(),
+            attempts: letter.total_attempts(),
             kind: &letter.kind,
             reason: &letter.reason,
             failed_at: &letter.origin,

@@ -40,7 +40,7 @@ impl DeadLetter {
         };
         let of = ReplayOf {
             seq: self.seq,
-            attempts: self.attempts_in_all(),
+            attempts: self.total_attempts(),
             first_ms: Some(self.first_ms()),
         };
         let of = Some(of);
@@ -79,7 +79,7 @@ impl DeadLetterQueue {
     /// Returns [`DeadLetterError::NeedsRunning`] if the workflow uses an in-memory buffer.
     pub async fn replay_offline(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
         let overrides: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
-        self.replay_offline_saying(&overrides).await
+        self.replay_offline_with_payloads(&overrides).await
     }
 
     /// Like [`Self::replay_offline`], but replaces each payload for which a new one is given.
@@ -116,7 +116,8 @@ impl DeadLetterQueue {
         seq: u64,
         payload: Bytes,
     ) -> Result<u64, DeadLetterError> {
-        self.replay_offline_saying(&[(seq, Some(payload))]).await
+        self.replay_offline_with_payloads(&[(seq, Some(payload))])
+            .await
     }
 
     async fn replay_letters(&self, letters: Vec<DeadLetter>) -> Result<u64, DeadLetterError> {

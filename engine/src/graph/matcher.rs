@@ -49,7 +49,7 @@ impl MessageMatcher {
     pub(super) fn matches(&self, message: &mut Message) -> Result<bool, TransformError> {
         match self {
             Self::Conditions(predicate) => predicate.matches(message),
-            Self::Program(program) => program.holds(message).map_err(script::runtime_error),
+            Self::Program(program) => program.matches(message).map_err(script::runtime_error),
         }
     }
 }

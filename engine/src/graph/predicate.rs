@@ -147,7 +147,7 @@ impl FieldCondition {
                 let valid = field::MESSAGE_FIELDS;
                 let message = format!("unknown message field `{name}`; valid fields are {valid}");
                 report.error(section.at("field"), message);
-            } else if FieldPath::new(name).is_many() {
+            } else if FieldPath::new(name).has_wildcard() {
                 let message =
                     "`*` is a wildcard only in mappings; a condition tests a single field, such \
                      as `items.0.sku`";

@@ -123,7 +123,7 @@ pub(super) fn find_violation(schema: &Schema, message: &mut Message) -> Option<S
     match message.payload.value() {
         _ if !has_document => None,
         Ok(document) => schema
-            .misfit(document)
+            .find_violation(document)
             .map(|violation| violation.to_string()),
         Err(_) => Some("the message is not JSON".to_owned()),
     }

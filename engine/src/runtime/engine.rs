@@ -276,7 +276,7 @@ impl Engine {
         if undelivered > 0 {
             return Ok(false);
         }
-        self.discard_stranded(scope).await?;
+        self.discard_orphaned(scope).await?;
         Ok(true)
     }
 

@@ -81,7 +81,7 @@ pub(super) fn spec(kind: &'static str) -> ConnectorSpec {
 
 /// Returns the sink terms, which let table events pass through the operator.
 pub(super) fn terms() -> SinkCapabilities {
-    SinkCapabilities::new().understanding(&[TableEventKind::Truncate, TableEventKind::SchemaChange])
+    SinkCapabilities::new().supporting(&[TableEventKind::Truncate, TableEventKind::SchemaChange])
 }
 
 impl SinkFactory for OperatorPlaceholder {

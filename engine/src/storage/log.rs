@@ -55,7 +55,7 @@ impl DataLog {
         loop {
             match append(&self.log) {
                 Ok(ticket) => return Ok(ticket),
-                Err(AppendError::Busy) => self.log.room().await,
+                Err(AppendError::Busy) => self.log.wait_for_capacity().await,
                 Err(error) => return Err(error.into()),
             }
         }

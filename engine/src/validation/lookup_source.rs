@@ -39,7 +39,7 @@ pub(super) fn lookup_sources(
             report.problems.add_below(&pointer, problems);
         }
         if plans.iter().all(|existing| *existing.id != *id) {
-            plans.push(SinkPlan::asked(id, plan.kind, Arc::clone(factory)));
+            plans.push(SinkPlan::for_lookup(id, plan.kind, Arc::clone(factory)));
         }
     }
     plans

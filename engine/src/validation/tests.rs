@@ -174,7 +174,7 @@ impl<const KIND: usize> SinkConnector for FakeSink<KIND> {
     }
     fn terms(_: &FakeConnectorConfig) -> SinkCapabilities {
         if KINDS[KIND] == "http" {
-            SinkCapabilities::new().in_lanes()
+            SinkCapabilities::new().with_parallel_lanes()
         } else {
             SinkCapabilities::new()
         }

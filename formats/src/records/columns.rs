@@ -230,7 +230,7 @@ mod tests {
 
     fn row(header: &str, record: &[u8]) -> (String, Option<FieldCountMismatch>) {
         let columns =
-            CsvColumns::of_header(header.as_bytes(), None, &DetectedFormat::default(), false);
+            CsvColumns::from_header(header.as_bytes(), None, &DetectedFormat::default(), false);
         let object = columns.object(CsvFields::of(record, b','), record.len(), true);
         (String::from_utf8(object.json).unwrap(), object.mismatch)
     }
@@ -263,7 +263,7 @@ mod tests {
         let record: Vec<_> = texts.iter().map(|text| formula::guard(text)).collect();
         let record = record.join(",");
         let columns =
-            CsvColumns::of_header(record.as_bytes(), None, &DetectedFormat::default(), true);
+            CsvColumns::from_header(record.as_bytes(), None, &DetectedFormat::default(), true);
         let names: Vec<_> = columns.keys.iter().map(|key| key.name.as_str()).collect();
         assert_eq!(names, texts);
         let fields = CsvFields::of(record.as_bytes(), b',');

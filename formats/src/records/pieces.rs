@@ -140,7 +140,7 @@ impl StreamingRecordReader {
             while (text.len() as u64) < SAMPLE_BYTES {
                 let before = text.len();
                 let compressed = &self.input[self.consumed..];
-                let used = decompressor.unpack(compressed, &mut text);
+                let used = decompressor.decompress_chunk(compressed, &mut text);
                 let used = used.map_err(|error| decompression_error(&error))?;
                 self.consumed += used;
                 if used == 0 && text.len() == before {
@@ -181,7 +181,7 @@ impl OpenRecordStream {
             return Ok((!compressed.is_empty()).then_some(compressed.len()));
         };
         let mut text = Vec::new();
-        let used = decompressor.unpack(compressed, &mut text)?;
+        let used = decompressor.decompress_chunk(compressed, &mut text)?;
         self.append_text(&text);
         Ok((used > 0 || !text.is_empty()).then_some(used))
     }
@@ -224,7 +224,7 @@ mod tests {
         format: RecordFormat,
         piece: usize,
     ) -> Result<Vec<String>, RecordFormatError> {
-        let mut pieces = StreamingRecordReader::new(RecordOptions::nothing(format), None);
+        let mut pieces = StreamingRecordReader::new(RecordOptions::unset(format), None);
         let mut rest = text.chunks(piece.max(1));
         let mut records = Vec::new();
         let mut is_end = false;
@@ -293,7 +293,7 @@ mod tests {
     #[test]
     fn oversized_record_error_reports_line() {
         let mut pieces =
-            StreamingRecordReader::new(RecordOptions::nothing(RecordFormat::Ndjson), None);
+            StreamingRecordReader::new(RecordOptions::unset(RecordFormat::Ndjson), None);
         pieces.push(b"{\"a\":1}\n");
         pieces.push(&vec![b'x'; 70_000]);
         assert!(pieces.next(1000).unwrap().is_some());
@@ -304,7 +304,7 @@ mod tests {
     proptest! {
         #[test]
         fn chunked_input_yields_the_same_lines(text in "([a-z\"\\{\\}]{0,9}\r?\n){0,30}[a-z]{0,3}", piece in 1_usize..50) {
-            let whole = BufferedRecordReader::open(text.as_bytes(), RecordOptions::nothing(RecordFormat::Raw), None);
+            let whole = BufferedRecordReader::open(text.as_bytes(), RecordOptions::unset(RecordFormat::Raw), None);
             let whole: Vec<String> = whole
                 .map(|whole| whole.map(|found| String::from_utf8(found.made.payload).unwrap()).collect())
                 .unwrap_or_default();

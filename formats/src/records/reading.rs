@@ -53,12 +53,12 @@ pub struct RecordPayload {
 impl RecordParser {
     /// Creates a parser positioned at the start of a file.
     pub fn begin(detected: DetectedFormat, options: RecordOptions) -> Self {
-        let detected = detected.overruled(&options);
+        let detected = detected.with_overrides(&options);
         let kind = TextRecordKind::of(options.format, &detected);
         let is_named = matches!(kind, TextRecordKind::Row(_)) && !options.has_header;
         Self {
             splitter: RecordSplitter::new(kind, detected.line_end.byte(), false),
-            columns: is_named.then(|| CsvColumns::told(&options)),
+            columns: is_named.then(|| CsvColumns::configured(&options)),
             above: detected.above,
             options,
             manner: detected,
@@ -106,7 +106,7 @@ impl RecordParser {
                 }
                 if let Some(span) = span {
                     let text = self.manner.text(&unread[span.record]);
-                    self.columns = Some(CsvColumns::of_header(
+                    self.columns = Some(CsvColumns::from_header(
                         &text,
                         span.open_quote,
                         &self.manner,
@@ -114,7 +114,7 @@ impl RecordParser {
                     ));
                 }
             } else if is_end {
-                self.columns = Some(CsvColumns::of_header(b"", None, &self.manner, false));
+                self.columns = Some(CsvColumns::from_header(b"", None, &self.manner, false));
             }
         }
         self.above = 0;
@@ -137,7 +137,7 @@ impl RecordParser {
             });
         };
         let Some(columns) = &self.columns else {
-            let columns = CsvColumns::of_header(
+            let columns = CsvColumns::from_header(
                 &text,
                 open_quote,
                 &self.manner,

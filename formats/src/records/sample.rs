@@ -300,7 +300,7 @@ impl DetectedFormat {
             self.describe_table(options, sample.sheet.is_some(), describe);
         } else if options.format == RecordFormat::Ndjson {
             match self.layout {
-                JsonLayout::Lines if !self.begins_as_json(sample) => {
+                JsonLayout::Lines if !self.starts_as_json(sample) => {
                     describe(
                         "not JSON, so each line is passed through as a message",
                         "format",

@@ -153,7 +153,7 @@ fn decompress_input(bytes: &[u8], sheet: Option<&str>) -> io::Result<InputSample
     loop {
         let before = text.len();
         let length = decompressor
-            .unpack(&bytes[used..], &mut text)
+            .decompress_chunk(&bytes[used..], &mut text)
             .map_err(corrupt)?;
         used += length;
         if text.len() > TEXT_BYTES_MAX {

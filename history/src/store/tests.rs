@@ -54,17 +54,17 @@ async fn totals_match_across_scopes_and_resolutions() {
     for at in 0..180 {
         let at_ms = start_ms + at * 60_000;
         store
-            .keep(at_ms, &interval_metrics(at_ms, 3))
+            .store(at_ms, &interval_metrics(at_ms, 3))
             .await
             .unwrap();
         store
-            .keep(at_ms, &interval_metrics(at_ms, 4))
+            .store(at_ms, &interval_metrics(at_ms, 4))
             .await
             .unwrap();
     }
-    store.coarsen().await.unwrap();
+    store.downsample().await.unwrap();
     // Downsampling again, as after a restart, must not count anything twice.
-    store.coarsen().await.unwrap();
+    store.downsample().await.unwrap();
     let times = (start_ms, start_ms + 180 * 60_000);
     for resolution in MetricResolution::ALL {
         for scope in [
@@ -73,7 +73,7 @@ async fn totals_match_across_scopes_and_resolutions() {
             HistoryScope::Source("hook".to_owned()),
             HistoryScope::Sink("pg".to_owned()),
         ] {
-            let series = store.course(&scope, times, resolution).await.unwrap();
+            let series = store.time_series(&scope, times, resolution).await.unwrap();
             let sum: u64 = series.whole.taken.iter().flatten().sum();
             assert_eq!(sum, 180 * 7, "{resolution:?} {scope:?}");
             assert_eq!(series.whole.waiting[0], Some(5));
@@ -82,9 +82,9 @@ async fn totals_match_across_scopes_and_resolutions() {
             assert_eq!(series.sinks.len(), sinks);
         }
     }
-    store.forget(start_ms + 40 * DAY_MS).await.unwrap();
+    store.expire(start_ms + 40 * DAY_MS).await.unwrap();
     let series = store
-        .course(&HistoryScope::All, times, MetricResolution::Hour)
+        .time_series(&HistoryScope::All, times, MetricResolution::Hour)
         .await
         .unwrap();
     assert!(series.whole.taken.iter().all(Option::is_none));
@@ -102,7 +102,7 @@ async fn event_open_at_crash_ends_when_node_was_last_seen() {
         events: vec![outage.clone()],
         ..HistoryBatch::default()
     };
-    store.keep(9_000, &update).await.unwrap();
+    store.store(9_000, &update).await.unwrap();
     drop(store);
     let store = HistoryStore::open(&path).await.unwrap();
     assert_eq!(store.before(), Some((9_000, false)));
@@ -127,7 +127,7 @@ async fn corrupt_database_is_quarantined_and_newer_format_is_rejected() {
     let (directory, path) = temp_database();
     std::fs::write(&path, "no database at all, and long enough to be looked at").unwrap();
     let store = HistoryStore::open(&path).await.unwrap();
-    store.keep(1_000, &interval_metrics(0, 1)).await.unwrap();
+    store.store(1_000, &interval_metrics(0, 1)).await.unwrap();
     assert!(directory.path().join("history.damaged").exists());
     sqlx::query("PRAGMA user_version = 9")
         .execute(&store.pool)
@@ -144,7 +144,7 @@ async fn i9_workflow_expires_with_its_metrics_and_leaks_none_to_others() {
     let store = HistoryStore::open(&path).await.unwrap();
     let ingested = async |workflow: &str, until_ms| {
         let scope = HistoryScope::Workflow(workflow.to_owned());
-        let series = store.course(&scope, (100 * DAY_MS, until_ms), MetricResolution::Hour);
+        let series = store.time_series(&scope, (100 * DAY_MS, until_ms), MetricResolution::Hour);
         let series = series.await.unwrap();
         series.whole.taken.iter().flatten().sum::<u64>()
     };
@@ -155,29 +155,29 @@ async fn i9_workflow_expires_with_its_metrics_and_leaks_none_to_others() {
     for (day, ingested) in [(100, 3), (110, 4)] {
         let at_ms = day * DAY_MS;
         store
-            .keep(at_ms, &interval_metrics(at_ms, ingested))
+            .store(at_ms, &interval_metrics(at_ms, ingested))
             .await
             .unwrap();
-        store.coarsen().await.unwrap();
+        store.downsample().await.unwrap();
     }
-    store.forget(135 * DAY_MS).await.unwrap();
+    store.expire(135 * DAY_MS).await.unwrap();
     assert_eq!(
         (ingested("w", 135 * DAY_MS).await, subjects().await),
         (4, 3)
     );
 
     let now_ms = 141 * DAY_MS;
-    store.forget(now_ms).await.unwrap();
+    store.expire(now_ms).await.unwrap();
     assert_eq!(subjects().await, 0);
     let mut other = interval_metrics(now_ms, 9);
     let metrics = other.figures[&(subject("w", ""), now_ms)];
     other.figures = [((subject("x", ""), now_ms), metrics)].into();
-    store.keep(now_ms, &other).await.unwrap();
+    store.store(now_ms, &other).await.unwrap();
     store
-        .keep(now_ms, &interval_metrics(now_ms, 5))
+        .store(now_ms, &interval_metrics(now_ms, 5))
         .await
         .unwrap();
-    store.coarsen().await.unwrap();
+    store.downsample().await.unwrap();
     let until_ms = now_ms + DAY_MS;
     assert_eq!(
         (ingested("x", until_ms).await, ingested("w", until_ms).await),

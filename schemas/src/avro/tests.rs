@@ -138,7 +138,7 @@ fn decimals_preserve_precision() {
         }
     }
     let violation = schema(&decimal_schema(None))
-        .misfit(&parse_json("0.001"))
+        .find_violation(&parse_json("0.001"))
         .unwrap();
     assert!(violation.reason.contains("precision 40"), "{violation}");
 }
@@ -152,7 +152,7 @@ fn violation_reports_path_and_expectation_without_value() {
         {"name": "lines", "type": {"type": "array", "items": ["null", "double"]}, "default": []},
         {"name": "note", "type": ["null", "string"]},
     ]}));
-    assert_eq!(order.misfit(&json!({"id": 1})), None);
+    assert_eq!(order.find_violation(&json!({"id": 1})), None);
     for (document, expected) in [
         (json!([]), "the message must be an object, but is an array"),
         (json!({}), "the message is missing the required field `id`"),
@@ -186,7 +186,7 @@ fn violation_reports_path_and_expectation_without_value() {
         ),
     ] {
         let violation = order
-            .misfit(&document)
+            .find_violation(&document)
             .map(|violation| violation.to_string());
         assert_eq!(violation.as_deref(), Some(expected));
     }
@@ -230,7 +230,7 @@ fn validation_terminates_on_exponentially_ambiguous_document() {
     for _ in 0..60 {
         document = json!({"next": document, "b": 1});
     }
-    assert!(schema(&a).misfit(&document).is_some());
+    assert!(schema(&a).find_violation(&document).is_some());
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn compatibility_follows_avro_schema_resolution() {
         (json!("int"), &json!(["int", "string"]), Some("")),
         (json!(["int", "string"]), &json!("int"), None),
     ] {
-        let changes = schema(&new).lost_from(&schema(old));
+        let changes = schema(&new).breaking_changes_from(&schema(old));
         let paths: Vec<_> = changes.iter().map(|change| &*change.place).collect();
         assert_eq!(paths, Vec::from_iter(expected), "{new}");
     }

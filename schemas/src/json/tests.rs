@@ -12,7 +12,7 @@ fn schema(schema: &serde_json::Value) -> Schema {
 
 fn violation_message(schema: &Schema, document: &serde_json::Value) -> Option<String> {
     schema
-        .misfit(document)
+        .find_violation(document)
         .map(|violation: SchemaViolation| violation.to_string())
 }
 
@@ -161,14 +161,14 @@ fn detects_incompatible_changes() {
         (&open_extended, &open, false),
         (&open, &open_extended, true),
     ] {
-        let changes = schema(reader).lost_from(&schema(writer));
+        let changes = schema(reader).breaking_changes_from(&schema(writer));
         assert_eq!(
             changes.is_empty(),
             is_compatible,
             "{reader} {writer}: {changes:?}"
         );
     }
-    let changes = schema(&open_extended).lost_from(&schema(&open));
+    let changes = schema(&open_extended).breaking_changes_from(&schema(&open));
     assert!(changes[0].to_string().contains("note"), "{}", changes[0]);
 }
 
@@ -178,6 +178,6 @@ fn compares_recursive_schema_versions() {
         json!({"type": "object", "properties": {"next": {"$ref": "#"}, "id": {"type": "integer"}}});
     let mut new = old.clone();
     new["properties"]["id"] = json!({"type": "number"});
-    assert_eq!(schema(&new).lost_from(&schema(&old)), []);
-    assert_eq!(schema(&old).lost_from(&schema(&new)).len(), 1);
+    assert_eq!(schema(&new).breaking_changes_from(&schema(&old)), []);
+    assert_eq!(schema(&old).breaking_changes_from(&schema(&new)).len(), 1);
 }

@@ -46,7 +46,7 @@ fn accepts_protobuf_json_mapping() {
         json!({"at": "2026-12-20T10:00:00Z", "more": {"a": [null, true]}}),
         parse_json(r#"{"total": 1.50, "rate": 0.1, "more": {"price": 1.50}}"#),
     ] {
-        assert_eq!(order.misfit(&document), None, "{document}");
+        assert_eq!(order.find_violation(&document), None, "{document}");
     }
 }
 
@@ -100,7 +100,7 @@ fn violation_reports_path_and_expectation_without_value() {
         ),
     ] {
         let violation = order
-            .misfit(&document)
+            .find_violation(&document)
             .map(|violation| violation.to_string());
         assert_eq!(violation.as_deref(), Some(expected));
     }
@@ -115,9 +115,9 @@ fn imports_resolve_from_definition() {
     );
     let with_imports = proto(text).with_references(vec![money]);
     let order = Schema::compile(&with_imports).unwrap();
-    assert_eq!(order.misfit(&json!({"price": {"units": 5}})), None);
+    assert_eq!(order.find_violation(&json!({"price": {"units": 5}})), None);
     let other = Schema::compile(&with_imports.clone().with_message("Other")).unwrap();
-    assert_eq!(other.misfit(&json!({"a": 5})), None);
+    assert_eq!(other.find_violation(&json!({"a": 5})), None);
     for (definition, part) in [
         (proto(text), "money.proto"),
         (with_imports.with_message("Nobody"), "`Order`, `Other`"),
@@ -152,15 +152,15 @@ fn compatibility_follows_protobuf_wire_format() {
         ),
         ("message A { oneof one { int32 a = 1; } }", None),
     ] {
-        let changes = schema(new).lost_from(&schema(base));
+        let changes = schema(new).breaking_changes_from(&schema(base));
         let paths: Vec<_> = changes.iter().map(|change| &*change.place).collect();
         assert_eq!(paths, Vec::from_iter(expected), "{new}");
     }
     let required =
         SchemaDefinition::new(SchemaKind::Protobuf, "message A { required int32 z = 9; }");
     let required = Schema::compile(&required).unwrap();
-    assert_eq!(required.lost_from(&schema(base)).len(), 1);
-    assert_eq!(schema(base).lost_from(&required), []);
+    assert_eq!(required.breaking_changes_from(&schema(base)).len(), 1);
+    assert_eq!(schema(base).breaking_changes_from(&required), []);
 }
 
 #[test]

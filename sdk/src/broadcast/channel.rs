@@ -108,7 +108,7 @@ impl BroadcastChannel {
                 offer.name
             );
             return Err(ConnectorError::new(ErrorKind::Unavailable, message)
-                .with_mend("give each sink a unique `stream`"));
+                .with_remedy("give each sink a unique `stream`"));
         }
         let buffer = fingerprint(cx.stream.as_bytes());
         if !state.buffers.contains(&buffer) {

@@ -30,7 +30,7 @@ fn publish(broadcast: &BroadcastPublisher, stream: &str, seq: u64) -> Result<(),
         last: seq,
         position: None,
     };
-    broadcast.tell(&token, vec![event])
+    broadcast.publish(&token, vec![event])
 }
 
 fn rejection_reason(offered: Result<BroadcastPublisher, ConnectorError>) -> String {

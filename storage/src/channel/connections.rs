@@ -43,7 +43,7 @@ pub struct RpcConnectionPool {
 impl RpcConnectionPool {
     /// Creates a pool for a cluster member. Connections are established on first use.
     pub fn new(identity: &NodeTlsIdentity) -> Self {
-        Self::dialled_by(identity, Arc::new(TcpDialer))
+        Self::with_dialer(identity, Arc::new(TcpDialer))
     }
 
     /// Creates a pool that connects through a custom dialer.

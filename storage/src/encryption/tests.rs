@@ -14,14 +14,14 @@ fn key(byte: u8) -> StoreKey {
 proptest! {
     #[test]
     fn encryption_round_trips(plain in prop::collection::vec(any::<u8>(), 0..200), context in ".{0,40}") {
-        let sealed = key(1).seal(&context, &plain).unwrap();
+        let sealed = key(1).encrypt(&context, &plain).unwrap();
         prop_assert_eq!(&**key(1).open(&context, &sealed).unwrap(), &plain[..]);
         prop_assert!(sealed.starts_with("v1:"));
     }
 
     #[test]
     fn i10_tampered_ciphertext_never_decrypts(at in 0..75_usize, bit in 0..8_u8) {
-        let sealed = key(1).seal(CONTEXT, b"a secret of 19 byte").unwrap();
+        let sealed = key(1).encrypt(CONTEXT, b"a secret of 19 byte").unwrap();
         let mut bytes = BASE64.decode(&sealed[3..]).unwrap();
         assert_eq!(bytes.len(), 75);
         bytes[at] ^= 1 << bit;
@@ -36,7 +36,7 @@ proptest! {
 
 #[test]
 fn i10_decryption_requires_same_key_and_context() {
-    let sealed = key(1).seal(CONTEXT, b"hunter2").unwrap();
+    let sealed = key(1).encrypt(CONTEXT, b"hunter2").unwrap();
     let error = key(2).open(CONTEXT, &sealed).unwrap_err();
     let expected = key(2).fingerprint()[..16].to_owned();
     let found = key(1).fingerprint()[..16].to_owned();
@@ -68,7 +68,7 @@ fn decrypts_v1_ciphertext() {
 
 #[test]
 fn same_secret_encrypts_differently_each_time() {
-    let seal = || key(1).seal(CONTEXT, b"hunter2").unwrap();
+    let seal = || key(1).encrypt(CONTEXT, b"hunter2").unwrap();
     assert_ne!(seal(), seal());
 }
 
@@ -79,9 +79,10 @@ fn i10_debug_output_and_errors_omit_key_and_secret() {
     assert_eq!(debug_output, format!("StoreKey({:?})", key.fingerprint()));
     assert!(!debug_output.contains("abab") && !debug_output.contains("171"));
     let mut document = json!({"password": "hunter2"});
-    key.seal_at(&mut document, ["/password"], CONTEXT).unwrap();
+    key.encrypt_at(&mut document, ["/password"], CONTEXT)
+        .unwrap();
     assert!(!document.to_string().contains("hunter2"));
-    let error = key.unseal_all(&mut document, "sink/other").unwrap_err();
+    let error = key.decrypt_all(&mut document, "sink/other").unwrap_err();
     assert!(!format!("{error} {error:?}").contains("hunter2"));
     let text = "ab".repeat(31);
     let error = StoreKey::from_text(&text).unwrap_err();
@@ -124,7 +125,10 @@ fn encrypts_and_decrypts_document_values_in_place() {
         "/url/0",
     ];
     let mut document = original.clone();
-    assert_eq!(key(1).seal_at(&mut document, pointers, CONTEXT).unwrap(), 7);
+    assert_eq!(
+        key(1).encrypt_at(&mut document, pointers, CONTEXT).unwrap(),
+        7
+    );
     assert!(sealed_text(&document["headers"]["y"]).is_some());
     assert_eq!(
         (&document["url"], &document["empty"]),
@@ -132,13 +136,16 @@ fn encrypts_and_decrypts_document_values_in_place() {
     );
     // Values that are already encrypted are left unchanged.
     let sealed = document.clone();
-    assert_eq!(key(1).seal_at(&mut document, pointers, CONTEXT).unwrap(), 0);
+    assert_eq!(
+        key(1).encrypt_at(&mut document, pointers, CONTEXT).unwrap(),
+        0
+    );
     assert_eq!(document, sealed);
-    assert_eq!(key(1).unseal_all(&mut document, CONTEXT).unwrap(), 7);
+    assert_eq!(key(1).decrypt_all(&mut document, CONTEXT).unwrap(), 7);
     // Number formatting and field order are preserved.
     assert_eq!(document.to_string(), original.to_string());
     let mut document = sealed;
-    let error = key(2).unseal_all(&mut document, CONTEXT).unwrap_err();
+    let error = key(2).decrypt_all(&mut document, CONTEXT).unwrap_err();
     assert!(
         error
             .to_string()

@@ -259,7 +259,7 @@ impl SharedRaftLog {
             batch.reserved();
             fill(&mut batch);
             match self.wal.append(batch) {
-                Err(AppendError::Full | AppendError::Busy) => self.wal.room().await,
+                Err(AppendError::Full | AppendError::Busy) => self.wal.wait_for_capacity().await,
                 other => return other,
             }
         }

@@ -275,7 +275,7 @@ impl MetadataRegistry {
                 encode(user),
             )
             .record(audit.draft(&key));
-        if !user.administers() {
+        if !user.is_active_administrator() {
             transaction = self
                 .guard_last_administrator(transaction, &user.username)
                 .await?;
@@ -343,7 +343,7 @@ impl MetadataRegistry {
             .await?
         {
             let user: User = decode(&object)?;
-            if user.administers() {
+            if user.is_active_administrator() {
                 administers |= user.username == username;
                 others += usize::from(user.username != username);
             }

@@ -127,7 +127,7 @@ async fn two_administrators_cannot_delete_each_other_concurrently() {
         user("bob", AccessRole::Administrator),
     );
     registry
-        .make_first_administrator(&ann, &audit("setup"))
+        .create_first_administrator(&ann, &audit("setup"))
         .await
         .unwrap();
     let bob_version = registry.add_user(&bob, &audit("add")).await.unwrap();
@@ -461,8 +461,8 @@ async fn setup_creates_one_administrator_and_last_one_cannot_be_removed() {
     assert!(!registry.is_set_up().await.unwrap());
     let setup = audit("setup");
     let (one, other) = tokio::join!(
-        registry.make_first_administrator(&ann, &setup),
-        registry.make_first_administrator(&bob, &setup),
+        registry.create_first_administrator(&ann, &setup),
+        registry.create_first_administrator(&bob, &setup),
     );
     assert!(one.is_ok() != other.is_ok(), "{one:?} {other:?}");
     let (version, ann) = registry.user("ann").await.unwrap().unwrap();
@@ -495,7 +495,7 @@ async fn deleting_user_revokes_sessions_and_tokens() {
     let registry = registry();
     let ann = user("ann", AccessRole::Administrator);
     registry
-        .make_first_administrator(&ann, &audit("setup"))
+        .create_first_administrator(&ann, &audit("setup"))
         .await
         .unwrap();
     let revision = registry

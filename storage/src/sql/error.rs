@@ -75,5 +75,5 @@ pub(super) fn to_store_error(error: Error) -> StoreError {
             StoreError::new(StoreErrorKind::Stopped, message)
         }
     };
-    store_error.because(error)
+    store_error.with_source(error)
 }

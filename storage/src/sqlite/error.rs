@@ -66,5 +66,5 @@ pub(super) fn to_store_error(error: Error, verb: &str) -> StoreError {
         (Error::PoolClosed, _) => stopped("the store is closed".to_owned()),
         _ => stopped(format!("the database cannot be {verb}")),
     };
-    store_error.because(error)
+    store_error.with_source(error)
 }

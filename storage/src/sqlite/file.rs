@@ -54,7 +54,7 @@ impl SqliteFileLocation {
         match tokio::fs::metadata(&self.path).await {
             Ok(metadata) if SqliteFileId::from_metadata(&metadata) == self.id => Ok(()),
             Ok(_) => Err(stopped("was replaced".to_owned())),
-            Err(error) => Err(stopped("became inaccessible".to_owned()).because(error)),
+            Err(error) => Err(stopped("became inaccessible".to_owned()).with_source(error)),
         }
     }
 }

@@ -104,7 +104,7 @@ impl KafkaAccess<'_> {
                 (None, _) => "check that a broker is listening at that address; if it uses TLS, set `tls: {}`",
                 (Some(_), _) => "check that a broker is listening at that address and uses TLS; if it does not, remove `tls`",
             };
-            error.reworded(message).with_mend(remedy)
+            error.reworded(message).with_remedy(remedy)
         })
     }
 

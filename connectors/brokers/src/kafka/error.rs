@@ -11,7 +11,7 @@ pub(crate) fn connector_error(error: &KrafkaError) -> ConnectorError {
     let connector = ConnectorError::new(kind(error), error.to_string()).denied_if(is_denial(error));
     match error {
         KrafkaError::Broker { code, .. } => match remedy_for(*code) {
-            Some(remedy) => connector.with_mend(remedy),
+            Some(remedy) => connector.with_remedy(remedy),
             None => connector,
         },
         _ => connector,

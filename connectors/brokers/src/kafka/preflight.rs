@@ -30,8 +30,8 @@ pub(crate) async fn discover(kafka: &Kafka) -> Result<Vec<Dataset>, ConnectorErr
 
 pub(crate) fn fault(error: &ConnectorError) -> PreflightFinding {
     let finding = PreflightFinding::new(FindingSeverity::Fault, error.to_string());
-    match error.mend() {
-        Some(remedy) => finding.with_mend(remedy),
+    match error.remedy() {
+        Some(remedy) => finding.with_remedy(remedy),
         None => finding,
     }
 }

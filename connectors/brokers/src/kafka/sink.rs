@@ -154,7 +154,7 @@ impl SinkConnector for KafkaSink {
             // A single committed offset covers all messages, so they cannot be split into lanes.
             terms
         } else {
-            terms.in_lanes()
+            terms.with_parallel_lanes()
         }
     }
 

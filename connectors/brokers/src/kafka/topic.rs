@@ -141,5 +141,5 @@ pub(crate) async fn create_topic(kafka: &Kafka, topic: NewTopic) -> Result<(), C
 fn missing_topic_error(name: &str) -> ConnectorError {
     let message = format!("the topic `{name}` does not exist");
     let remedy = format!("kafka-topics.sh --create --topic {name}");
-    ConnectorError::new(ErrorKind::Unavailable, message).with_mend(remedy)
+    ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(remedy)
 }

@@ -82,12 +82,12 @@ pub(crate) fn connack_error(
             };
             let message = format!("`{endpoint}` does not support MQTT version {requested}");
             let error = ConnectorError::new(ErrorKind::Auth, message);
-            error.with_mend(format!("set `version` to `{other}`"))
+            error.with_remedy(format!("set `version` to `{other}`"))
         }
         0x85 => {
             let message = format!("`{endpoint}` rejected the client ID `{client}`");
             let error = ConnectorError::new(ErrorKind::Auth, message);
-            error.with_mend("set `client_id` to an ID that the broker accepts")
+            error.with_remedy("set `client_id` to an ID that the broker accepts")
         }
         0x86 | NOT_AUTHORIZED => {
             let message = format!(
@@ -116,7 +116,7 @@ pub(crate) fn disconnect_error(
             "client ID `{client}` is in use: another client connected to `{endpoint}` with it"
         );
         let error = ConnectorError::new(ErrorKind::Fenced, message);
-        return error.with_mend("stop the other client, or set `client_id` to a unique ID");
+        return error.with_remedy("stop the other client, or set `client_id` to a unique ID");
     }
     let message = format!(
         "`{endpoint}` closed the connection: {}",

@@ -15,7 +15,7 @@ pub(crate) fn connect_error(servers: &str, error: &ConnectError) -> ConnectorErr
     if let Some(reason) = certificate_error(error) {
         let message = format!("the certificate of `{servers}` is not trusted: {reason}");
         let error = ConnectorError::new(ErrorKind::Unavailable, message);
-        return error.with_mend("set `tls.ca_file` to the CA certificate that signed it");
+        return error.with_remedy("set `tls.ca_file` to the CA certificate that signed it");
     }
     let (kind, message) = match error.kind() {
         ConnectErrorKind::AuthorizationViolation | ConnectErrorKind::Authentication => (
@@ -82,10 +82,11 @@ pub(crate) fn server_error(text: &str) -> ConnectorError {
     )
     .denied_if(is_denied);
     if text.contains("$JS.") {
-        return error.with_mend("allow the user to publish to `$JS.API.>` and `$JS.ACK.>`");
+        return error.with_remedy("allow the user to publish to `$JS.API.>` and `$JS.ACK.>`");
     }
     if text.contains("_INBOX") {
-        return error.with_mend("allow the user to subscribe to `_INBOX.>`, or set `inbox_prefix`");
+        return error
+            .with_remedy("allow the user to subscribe to `_INBOX.>`, or set `inbox_prefix`");
     }
     error
 }
@@ -127,7 +128,7 @@ pub(crate) fn api_error(resource: &str, error: &jetstream::Error) -> ConnectorEr
         ErrorCode::STREAM_NOT_FOUND => {
             let message = format!("{resource} does not exist");
             let error = ConnectorError::new(ErrorKind::Unavailable, message);
-            error.with_mend("nats stream add")
+            error.with_remedy("nats stream add")
         }
         _ => ConnectorError::new(ErrorKind::Unavailable, format!("{resource}: {error}")),
     }
@@ -136,7 +137,7 @@ pub(crate) fn api_error(resource: &str, error: &jetstream::Error) -> ConnectorEr
 fn jetstream_disabled() -> ConnectorError {
     let message = "JetStream is not enabled on the server or for this account";
     ConnectorError::new(ErrorKind::Unavailable, message)
-        .with_mend("add `jetstream {}` to the server's configuration")
+        .with_remedy("add `jetstream {}` to the server's configuration")
 }
 
 /// Converts an unanswered request. JetStream does not respond if it is overloaded or the user lacks

@@ -45,7 +45,7 @@ impl NatsStreamPosition {
                  sequence {}, no longer exists",
                 info.created, self.sequence
             ))
-            .with_mend(ON_LOSS_HINT));
+            .with_remedy(ON_LOSS_HINT));
         }
         // Work queues delete consumed messages, and some streams keep only the latest messages per
         // subject. Gaps in those are not data loss.
@@ -56,7 +56,7 @@ impl NatsStreamPosition {
                  its most recent messages",
                 state.last_sequence, self.sequence
             ))
-            .with_mend(ON_LOSS_HINT));
+            .with_remedy(ON_LOSS_HINT));
         }
         let first = state.first_sequence;
         if first > self.sequence + 1 && removes_oldest_only(info) {
@@ -66,7 +66,7 @@ impl NatsStreamPosition {
                 first - 1,
                 describe_retention(info)
             ))
-            .with_mend(ON_LOSS_HINT));
+            .with_remedy(ON_LOSS_HINT));
         }
         Ok(())
     }

@@ -83,12 +83,12 @@ pub(crate) fn check_storage(info: &Info) -> Option<PreflightFinding> {
         let text =
             format!("stream `{name}` uses memory storage and is lost when the server restarts");
         let fix = "recreate the stream with `--storage file`";
-        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
     }
     if info.config.persist_mode == Some(PersistenceMode::Async) {
         let text = format!("stream `{name}` acknowledges messages before writing them to disk");
         let fix = format!("nats stream edit {name} --persist-mode default");
-        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+        return Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
     }
     None
 }

@@ -32,17 +32,17 @@ pub(crate) fn connector_error(error: &Error, operation: &str) -> ConnectorError 
     let message = format!("{operation} failed: {text}");
     match reply.get_id() {
         code::ACCESS_REFUSED if text.contains("in exclusive use") => {
-            new_error(ErrorKind::Unavailable, message).with_mend(
+            new_error(ErrorKind::Unavailable, message).with_remedy(
                 "stop the other consumer, or set `shared`, which does not preserve order",
             )
         }
         code::ACCESS_REFUSED => new_error(ErrorKind::Auth, message)
             .denied()
-            .with_mend("grant the user the permission with `rabbitmqctl set_permissions`"),
+            .with_remedy("grant the user the permission with `rabbitmqctl set_permissions`"),
         code::NOT_FOUND => new_error(ErrorKind::Auth, message)
-            .with_mend("create the missing queue or exchange, or use a different name"),
+            .with_remedy("create the missing queue or exchange, or use a different name"),
         code::RESOURCE_LOCKED => new_error(ErrorKind::Auth, message)
-            .with_mend("the queue is exclusive to another connection; use a different queue"),
+            .with_remedy("the queue is exclusive to another connection; use a different queue"),
         // The server waits 30 minutes for an acknowledgment, then redelivers the messages.
         code::PRECONDITION_FAILED if text.contains("timed out") => {
             new_error(ErrorKind::Unavailable, message)
@@ -53,18 +53,19 @@ pub(crate) fn connector_error(error: &Error, operation: &str) -> ConnectorError 
         }
         code::PRECONDITION_FAILED if text.contains("arg 'x-priority'") => {
             new_error(ErrorKind::Auth, message)
-                .with_mend("this is a stream; use the connector type `rabbitmq`")
+                .with_remedy("this is a stream; use the connector type `rabbitmq`")
         }
         code::PRECONDITION_FAILED if text.contains("arg 'x-stream-offset'") => {
-            new_error(ErrorKind::Auth, message)
-                .with_mend("this is a queue, not a stream; use the connector type `rabbitmq_queue`")
+            new_error(ErrorKind::Auth, message).with_remedy(
+                "this is a queue, not a stream; use the connector type `rabbitmq_queue`",
+            )
         }
-        code::PRECONDITION_FAILED => new_error(ErrorKind::Auth, message).with_mend(
+        code::PRECONDITION_FAILED => new_error(ErrorKind::Auth, message).with_remedy(
             "it already exists with different arguments; match them, or use a different name",
         ),
         code::NOT_ALLOWED => new_error(ErrorKind::Auth, message)
             .denied_if(text.contains("refused"))
-            .with_mend("use a virtual host that exists and that the user may access"),
+            .with_remedy("use a virtual host that exists and that the user may access"),
         _ => new_error(ErrorKind::Unavailable, message),
     }
 }
@@ -79,7 +80,7 @@ pub(crate) fn login_error(error: &Error, server: &str, hint: &str) -> ConnectorE
                 ConnectorError::new(ErrorKind::Auth, message)
                     .denied()
                     .with_source(error.clone())
-                    .with_mend(
+                    .with_remedy(
                         "set `username` and `password` to valid credentials; `guest` can connect \
                      only from localhost",
                     )

@@ -66,7 +66,7 @@ pub(crate) fn missing_queue(
     let Some(create) = create else {
         let text = format!("queue `{name}` does not exist");
         let finding = PreflightFinding::new(FindingSeverity::Fault, text);
-        return finding.with_mend("create the queue, or set `create` to `quorum` or `classic`");
+        return finding.with_remedy("create the queue, or set `create` to `quorum` or `classic`");
     };
     let kind = create.kind().name();
     let text = format!("queue `{name}` does not exist yet and will be created as a {kind} queue");
@@ -86,7 +86,7 @@ pub(crate) fn type_mismatch(
         expected.name()
     );
     let finding = PreflightFinding::new(FindingSeverity::Warning, text);
-    (kind != expected).then(|| finding.with_mend("remove `create`, or use a different queue"))
+    (kind != expected).then(|| finding.with_remedy("remove `create`, or use a different queue"))
 }
 
 fn missing_stream(name: &ShortString, severity: FindingSeverity) -> PreflightFinding {
@@ -94,7 +94,7 @@ fn missing_stream(name: &ShortString, severity: FindingSeverity) -> PreflightFin
     let finding = PreflightFinding::new(severity, text);
     match severity {
         FindingSeverity::Fault => {
-            finding.with_mend("create a durable queue with the argument `x-queue-type: stream`")
+            finding.with_remedy("create a durable queue with the argument `x-queue-type: stream`")
         }
         _ => finding,
     }
@@ -106,7 +106,7 @@ fn not_a_stream(name: &ShortString, properties: AmqpQueueInfo) -> Option<Preflig
         .filter(|kind| *kind != AmqpQueueKind::Stream)?;
     let text = format!("`{name}` is a {} queue, not a stream", kind.name());
     let finding = PreflightFinding::new(FindingSeverity::Fault, text);
-    Some(finding.with_mend("use the connector type `rabbitmq_queue`"))
+    Some(finding.with_remedy("use the connector type `rabbitmq_queue`"))
 }
 
 pub(crate) fn stream_durability_note(name: &ShortString) -> PreflightFinding {

@@ -259,5 +259,5 @@ fn login_error(error_reply: &RedisErrorReply, endpoint: &str) -> ConnectorError 
     let message = format!("`{endpoint}` rejected the username or password");
     ConnectorError::new(ErrorKind::Auth, message)
         .denied()
-        .with_mend("set `username` and `password` to the credentials of a Redis user")
+        .with_remedy("set `username` and `password` to the credentials of a Redis user")
 }

@@ -89,7 +89,7 @@ impl RedisErrorReply {
         };
         ConnectorError::new(kind, format!("{operation} failed: {self}"))
             .denied_if(self.is_denial())
-            .with_mend(hint)
+            .with_remedy(hint)
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) async fn server(
             "`maxmemory-policy` is `{policy}`, so the server may evict entire streams under memory pressure"
         );
         let finding = PreflightFinding::new(FindingSeverity::Warning, text);
-        findings.push(finding.with_mend("CONFIG SET maxmemory-policy noeviction"));
+        findings.push(finding.with_remedy("CONFIG SET maxmemory-policy noeviction"));
     }
     let version = info_field(&info, "redis_version").unwrap_or_default();
     let major = version
@@ -88,7 +88,7 @@ pub(crate) async fn durability(
         _ => None,
     };
     let finding =
-        found.map(|(weight, text, hint)| PreflightFinding::new(weight, text).with_mend(hint));
+        found.map(|(weight, text, hint)| PreflightFinding::new(weight, text).with_remedy(hint));
     Ok(finding.into_iter().collect())
 }
 
@@ -110,7 +110,7 @@ pub(crate) async fn sink_stream(
     }
     let text = format!("key `{key}` is a {kind}, not a stream");
     let finding = PreflightFinding::new(FindingSeverity::Fault, text);
-    Ok(vec![finding.with_mend("set `stream` to a different key")])
+    Ok(vec![finding.with_remedy("set `stream` to a different key")])
 }
 
 /// Checks a stream that a source reads from.

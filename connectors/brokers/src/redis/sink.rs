@@ -258,7 +258,7 @@ impl SinkConnector for RedisStreamSink {
             // batches are written sequentially.
             terms
         } else {
-            terms.in_lanes()
+            terms.with_parallel_lanes()
         }
     }
 

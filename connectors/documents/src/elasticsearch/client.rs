@@ -64,7 +64,7 @@ impl ElasticsearchTransportError {
     pub(super) fn with_tls_hint(self) -> ConnectorError {
         if self.is_connection_reset && !self.is_encrypted {
             let fix = "if the cluster requires TLS, use `https` in `url`";
-            return self.error.with_mend(fix);
+            return self.error.with_remedy(fix);
         }
         self.error
     }
@@ -286,9 +286,9 @@ impl ElasticsearchResponse {
         let is_denied = matches!(status.as_u16(), 401 | 403 | 407);
         let error = ConnectorError::new(kind, message).denied_if(is_denied);
         let error = match status.as_u16() {
-            401 => error.with_mend("check `username` and `password`, or `api_key`"),
+            401 => error.with_remedy("check `username` and `password`, or `api_key`"),
             300..=399 | 404 | 405 => {
-                error.with_mend("check that `url` points to Elasticsearch or OpenSearch")
+                error.with_remedy("check that `url` points to Elasticsearch or OpenSearch")
             }
             _ => error,
         };

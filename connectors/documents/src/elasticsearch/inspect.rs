@@ -60,7 +60,7 @@ fn missing_index_finding(options: &ElasticsearchOptions, index: &str) -> Preflig
     if options.require_alias {
         let text = format!("alias `{index}` does not exist, but `require_alias` is set");
         let fix = format!("PUT INDEX/_alias/{index}");
-        return PreflightFinding::new(FindingSeverity::Fault, text).with_mend(fix);
+        return PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix);
     }
     let text = format!(
         "`{index}` does not exist yet; the first message creates it if the cluster allows \
@@ -79,13 +79,13 @@ fn check_indexes(
     if is_stream && options.operation == ElasticsearchOperation::Index {
         let text = format!("`{name}` is a data stream, which is append-only");
         findings.push(
-            PreflightFinding::new(FindingSeverity::Fault, text).with_mend("operation: create"),
+            PreflightFinding::new(FindingSeverity::Fault, text).with_remedy("operation: create"),
         );
     }
     if options.require_alias && indexes.contains_key(name) {
         let text = format!("`{name}` is an index, not an alias, but `require_alias` is set");
         findings.push(
-            PreflightFinding::new(FindingSeverity::Fault, text).with_mend("require_alias: false"),
+            PreflightFinding::new(FindingSeverity::Fault, text).with_remedy("require_alias: false"),
         );
     }
     for (index, info) in indexes {
@@ -100,12 +100,12 @@ fn check_indexes(
             );
             let fix =
                 format!("PUT {index}/_settings {{\"index.translog.durability\": \"request\"}}");
-            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
         }
         if is("index.blocks.read_only_allow_delete", "true") {
             let text = format!("`{index}` is read-only because the cluster's disk is full");
             findings.push(
-                PreflightFinding::new(FindingSeverity::Fault, text).with_mend(
+                PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(
                     "free up disk space; the cluster then removes the block automatically",
                 ),
             );
@@ -114,7 +114,7 @@ fn check_indexes(
             let fix = format!(
                 "PUT {index}/_settings {{\"index.blocks.write\": null, \"index.blocks.read_only\": null}}"
             );
-            findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(fix));
+            findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix));
         }
     }
     findings

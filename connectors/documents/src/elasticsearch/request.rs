@@ -147,7 +147,7 @@ impl BulkSender {
             let message =
                 format!("the response is not a valid bulk response for {count} documents");
             let error = ConnectorError::new(ErrorKind::Auth, message);
-            error.with_mend("check that `url` points to Elasticsearch or OpenSearch")
+            error.with_remedy("check that `url` points to Elasticsearch or OpenSearch")
         })
     }
 }

@@ -51,7 +51,7 @@ impl IndexScan {
                 "cannot read the data back, because the sink does not keep the latest state of \
                  each document in a single index";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("set `index` to a fixed name and use `operation: index`")
+                .with_remedy("set `index` to a fixed name and use `operation: index`")
         })?;
         let client = ElasticsearchClient::new(options)?;
         // Recent writes become searchable only after a refresh. Without permission to refresh, the

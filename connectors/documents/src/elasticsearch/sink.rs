@@ -99,7 +99,7 @@ impl SinkConnector for ElasticsearchSink {
             // could start before that message.
             terms
         } else {
-            terms.in_lanes()
+            terms.with_parallel_lanes()
         }
     }
 

@@ -183,7 +183,7 @@ impl MongodbConnection {
                 format!("authentication failed for user `{user}` in database `{source}`{detail}");
             ConnectorError::new(ErrorKind::Auth, message)
                 .denied()
-                .with_mend(
+                .with_remedy(
                     "check `user` and `password`, and that `auth_source` is the database in which \
                  the user is defined",
                 )

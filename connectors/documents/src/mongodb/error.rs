@@ -126,7 +126,7 @@ impl MongodbServerError {
         if remedy.is_empty() {
             return error;
         }
-        error.with_mend(remedy)
+        error.with_remedy(remedy)
     }
 }
 

@@ -113,7 +113,7 @@ impl SinkConnector for MongodbSink {
     }
 
     fn terms(_config: &Self::Config) -> SinkCapabilities {
-        SinkCapabilities::new().in_lanes()
+        SinkCapabilities::new().with_parallel_lanes()
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {

@@ -126,7 +126,7 @@ impl SinkConnector for FileAppender {
         if config.format == FileFormat::Csv {
             let message = "CSV rows cannot be read back as messages";
             let error = ConnectorError::new(ErrorKind::Invalid, message);
-            return Err(error.with_mend("set `format: json`"));
+            return Err(error.with_remedy("set `format: json`"));
         }
         let path = PathBuf::from(&config.filename);
         let files = blocking(move || SinkFileScan::new(&path)).await??;

@@ -101,12 +101,12 @@ fn classify_response(
     {
         let message =
             format!("{bucket} is in region `{region}`, but a different region is configured");
-        return new(ErrorKind::Auth, message).with_mend(format!("set `region: {region}`"));
+        return new(ErrorKind::Auth, message).with_remedy(format!("set `region: {region}`"));
     }
     if response.is_missing_bucket() {
         let message = format!("{bucket} does not exist");
         return new(ErrorKind::Unavailable, message)
-            .with_mend("create it, or correct its name; the workflow resumes automatically");
+            .with_remedy("create it, or correct its name; the workflow resumes automatically");
     }
     let details = match (code.is_empty(), message.is_empty()) {
         (true, _) => status.to_string(),
@@ -119,7 +119,8 @@ fn classify_response(
             let message = format!(
                 "{bucket} rejects all requests because this host's clock is off by more than 15 minutes"
             );
-            return new(ErrorKind::Unavailable, message).with_mend("synchronize this host's clock");
+            return new(ErrorKind::Unavailable, message)
+                .with_remedy("synchronize this host's clock");
         }
         ("InvalidAccessKeyId", _) => (ErrorKind::Auth, "check `access_key`"),
         ("SignatureDoesNotMatch" | "AuthenticationFailed", _) => {
@@ -153,7 +154,7 @@ fn classify_response(
         }
         _ => return response_error(ErrorKind::Unavailable),
     };
-    response_error(kind).denied().with_mend(fix)
+    response_error(kind).denied().with_remedy(fix)
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ pub(crate) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> 
     if found.is_none() && !options.create_table {
         let message = format!("table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("create it, or set `create_table`"));
+            .with_remedy("create it, or set `create_table`"));
     }
     Ok(())
 }
@@ -44,7 +44,7 @@ pub(crate) async fn check(options: &MysqlOptions) -> Result<Vec<PreflightFinding
                     FindingSeverity::Fault,
                     format!("table `{name}` does not exist"),
                 )
-                .with_mend("create it, or set `create_table`"),
+                .with_remedy("create it, or set `create_table`"),
             ),
             Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
         }
@@ -66,7 +66,7 @@ async fn check_durability(
     let warning = |name: &str| {
         let text = format!("a server crash may lose committed writes because `{name}` is not 1");
         PreflightFinding::new(FindingSeverity::Warning, text)
-            .with_mend(format!("SET GLOBAL {name} = 1"))
+            .with_remedy(format!("SET GLOBAL {name} = 1"))
     };
     let mut findings = Vec::new();
     // In MariaDB, 3 is a stricter variant of 1.
@@ -124,7 +124,7 @@ async fn check_privileges(
         quote_identifier(database)
     );
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix),
+        PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix),
     ))
 }
 
@@ -137,7 +137,7 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
             "table `{name}` has no key: rows can only be inserted, and updates and deletes are rejected"
         );
         let fix = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
     }
     for column in table.key.iter().map(|at| &table.columns[*at]) {
         // `a` and `A` would map to the same row.
@@ -152,7 +152,7 @@ fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
                 quote_identifier(column_name),
                 column.spec.native
             );
-            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
         }
     }
     if !table.unique_indexes.is_empty() {

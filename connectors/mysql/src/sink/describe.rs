@@ -54,7 +54,7 @@ pub(crate) async fn describe(
         let message =
             format!("table `{name}` uses the {engine} engine, which does not support transactions");
         let fix = format!("ALTER TABLE {sql} ENGINE = InnoDB");
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix));
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(fix));
     }
     let condition = format!(
         "TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",

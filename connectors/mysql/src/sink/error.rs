@@ -100,7 +100,7 @@ pub(crate) fn with_hint(error: Said) -> ConnectorError {
         Some(1205) => "another session holds a lock; the sink resumes when it is released",
         _ => return error.into(),
     };
-    ConnectorError::from(error).with_mend(fix)
+    ConnectorError::from(error).with_remedy(fix)
 }
 
 /// Describes why a row was rejected, without quoting the server's message, which may contain row

@@ -86,7 +86,7 @@ pub(crate) async fn connect(
     if database.is_empty() {
         let message = "no database is configured, so the sink cannot store its committed offsets";
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("specify a database in `dbname` or in the connection string"));
+            .with_remedy("specify a database in `dbname` or in the connection string"));
     }
     Ok((session, database))
 }
@@ -148,7 +148,7 @@ impl MysqlSinkConnection {
         if !creates {
             let message = format!("table {} does not exist", self.offset_table);
             let fix = format!("set `create_table`, or run: {sql}");
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix));
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(fix));
         }
         self.run_ddl(&[sql]).await
     }
@@ -167,7 +167,7 @@ impl MysqlSinkConnection {
                     let fix = format!(
                         "grant the user the missing privilege, or run this as another user: {sql}"
                     );
-                    return Err(ConnectorError::from(error).with_mend(fix));
+                    return Err(ConnectorError::from(error).with_remedy(fix));
                 }
                 _ => return Err(error.into()),
             }

@@ -75,7 +75,7 @@ pub(crate) async fn check(
     let (mut session, scope) = connect(config).await?;
     let mut findings = Vec::new();
     let mut fault = |text: String, fix: String| {
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(fix));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix));
     };
     if global_variable(&mut session, "log_bin").await?.as_deref() != Some("ON") {
         fault(
@@ -138,7 +138,7 @@ async fn incorrect_settings(
 /// changes.
 pub(crate) async fn require_settings(session: &mut MysqlSession) -> Result<(), ConnectorError> {
     match incorrect_settings(session).await?.into_iter().next() {
-        Some((text, fix)) => Err(ConnectorError::new(ErrorKind::Auth, text).with_mend(fix)),
+        Some((text, fix)) => Err(ConnectorError::new(ErrorKind::Auth, text).with_remedy(fix)),
         None => Ok(()),
     }
 }
@@ -161,7 +161,7 @@ async fn check_table(
              after every interruption"
         );
         let fix = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table.quoted_name());
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix));
     }
     if takes_snapshot && !table.engine.eq_ignore_ascii_case("InnoDB") && table.key.is_empty() {
         let text = format!(
@@ -226,7 +226,7 @@ fn table_lock_finding(table: &MysqlCatalogTable) -> PreflightFinding {
             ),
         ),
     };
-    finding.with_mend(format!("ALTER TABLE {name} ENGINE = InnoDB"))
+    finding.with_remedy(format!("ALTER TABLE {name} ENGINE = InnoDB"))
 }
 
 /// Lists all tables visible to the account.

@@ -39,7 +39,7 @@ pub(crate) async fn probe(
     if found.is_none() && !options.create_table {
         let message = format!("the table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("create it, or set `create_table`"));
+            .with_remedy("create it, or set `create_table`"));
     }
     Ok(())
 }
@@ -73,7 +73,7 @@ async fn inspect(
         let text = "the server runs with `fsync = off`, so a host crash can lose committed writes";
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, text)
-                .with_mend("ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()"),
+                .with_remedy("ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()"),
         );
     }
     let Ok(route) = TableNameTemplate::parse(&options.table) else {
@@ -86,7 +86,7 @@ async fn inspect(
         let text = "the user is not allowed to create schemas, so the source's schemas must already exist in the target";
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, text)
-                .with_mend(format!("GRANT CREATE ON DATABASE {database} TO {user}")),
+                .with_remedy(format!("GRANT CREATE ON DATABASE {database} TO {user}")),
         );
     }
     let offset_table = SqlTableName {
@@ -123,7 +123,7 @@ async fn check_missing_table(
         let text = format!("the table `{name}` does not exist");
         let remedy = "create it, or set `create_table`";
         return Ok(Some(
-            PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy),
+            PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy),
         ));
     }
     let schema = quoted(name.schema.as_deref().unwrap_or(schema));
@@ -139,7 +139,7 @@ async fn check_missing_table(
         format!("the table `{name}` does not exist, and the user is not allowed to create it");
     let remedy = format!("GRANT USAGE, CREATE ON SCHEMA {schema} TO {user}");
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy),
+        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy),
     ))
 }
 
@@ -164,7 +164,7 @@ async fn check_privileges(
     );
     let remedy = format!("GRANT {missing_privileges} ON {} TO {user}", table.sql);
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy),
+        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy),
     ))
 }
 
@@ -178,7 +178,7 @@ fn check_columns(table: &SqlTargetTable, options: &PostgresOptions) -> Vec<Prefl
             table.name
         );
         let remedy = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
     }
     let is_filled = |name: &str| {
         let columns = &options.columns;
@@ -194,12 +194,12 @@ fn check_columns(table: &SqlTargetTable, options: &PostgresOptions) -> Vec<Prefl
             "ALTER TABLE {sql} ALTER COLUMN {} DROP NOT NULL",
             quoted(name)
         );
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
     }
     if options.missing == PostgresMissing::Null && !options.columns.is_empty() {
         let text = "a field that is missing from a message sets its column to NULL";
         let remedy = "set `missing: default` to leave such columns unchanged";
-        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(remedy));
     }
     findings
 }

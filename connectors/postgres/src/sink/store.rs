@@ -148,7 +148,7 @@ async fn ensure_offset_table(
     if !server.creates_tables {
         let message = format!("the table {offset_table} does not exist");
         let remedy = format!("set `create_table`, or run: {}", statements.join("; "));
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(remedy));
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(remedy));
     }
     let name = SqlTableName {
         schema: Some(schema.to_owned()),
@@ -202,7 +202,7 @@ impl PgStoreConnection {
             return error;
         }
         let (table, user) = (&step.table.sql, &self.user);
-        error.with_mend(format!(
+        error.with_remedy(format!(
             "GRANT SELECT, INSERT, UPDATE, DELETE ON {table} TO {user}"
         ))
     }

@@ -11,7 +11,7 @@ const GAP_REMEDY: &str = "set the source's `snapshot` to `when_needed` and start
 
 /// Creates the fatal error for missing changes.
 pub(crate) fn gap(message: impl Into<String>) -> ConnectorError {
-    ConnectorError::gap(message).with_mend(GAP_REMEDY)
+    ConnectorError::gap(message).with_remedy(GAP_REMEDY)
 }
 
 /// Extends the remedy of a gap that is detected only while streaming. The source resynchronizes
@@ -21,7 +21,7 @@ pub(crate) fn with_drop_slot_hint(error: ConnectorError, slot: &str) -> Connecto
         return error;
     }
     let drop = format!("SELECT pg_drop_replication_slot({})", literal(slot));
-    error.with_mend(format!("run `{drop}` on the server, then {GAP_REMEDY}"))
+    error.with_remedy(format!("run `{drop}` on the server, then {GAP_REMEDY}"))
 }
 
 /// Converts a parse error into a fatal error, because later messages may depend on the unreadable

@@ -474,7 +474,7 @@ fn mismatch_error(
         "the publication `{publication}`, which {reason}, does not match `tables`; leave \
          `tables` empty to capture the publication as it is"
     );
-    ConnectorError::new(ErrorKind::Auth, message).with_mend(statements.join("; "))
+    ConnectorError::new(ErrorKind::Auth, message).with_remedy(statements.join("; "))
 }
 
 /// Records that a slot's stored position includes all tables that were added later.

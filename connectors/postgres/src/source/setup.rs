@@ -107,7 +107,7 @@ pub(crate) async fn with_remedies(
     config: &PostgresCdcConfig,
     error: ConnectorError,
 ) -> ConnectorError {
-    if error.kind() != ErrorKind::Auth || error.mend().is_some() {
+    if error.kind() != ErrorKind::Auth || error.remedy().is_some() {
         return error;
     }
     // If connecting fails, the original error is all there is to report.
@@ -121,7 +121,7 @@ pub(crate) async fn with_remedies(
     if remedies.is_empty() {
         return error;
     }
-    error.with_mend(remedies.join("; "))
+    error.with_remedy(remedies.join("; "))
 }
 
 /// Drops the slot and the publication. Idempotent, so it can be retried until it succeeds.
@@ -285,7 +285,7 @@ fn check_server(row: PgTextRow, findings: &mut Vec<PreflightFinding>) -> Option<
     let [level, slots, senders, can_replicate, user, wal_limit] = row.try_into().ok()?;
     let user = user?;
     let mut add = |weight, message: &str, remedy: String| {
-        findings.push(PreflightFinding::new(weight, message).with_mend(remedy));
+        findings.push(PreflightFinding::new(weight, message).with_remedy(remedy));
     };
     if level? != "logical" {
         let message = "`wal_level` must be `logical` for the WAL to include row changes; changing it requires \
@@ -352,7 +352,7 @@ async fn check_table(
     if !may_read {
         let message = format!("the user `{user}` lacks the SELECT privilege on {table_name}");
         let grant = format!("GRANT SELECT ON {table_name} TO {}", name(user));
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, message).with_mend(grant));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, message).with_remedy(grant));
     }
     if has_keyless_partitions {
         let message = format!(
@@ -360,7 +360,7 @@ async fn check_table(
              that creates each partition, or the table stops being captured"
         );
         let fix = format!("ALTER TABLE {table_name} ADD PRIMARY KEY (…)");
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, message).with_mend(fix));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, message).with_remedy(fix));
     }
     findings.extend(check_omissions(catalog, found).await?);
     Ok(owns)
@@ -388,7 +388,7 @@ async fn check_omissions(
         let message =
             format!("changes in UNLOGGED parts of {table_name} are not captured: {names}");
         PreflightFinding::new(FindingSeverity::Warning, message)
-            .with_mend("ALTER TABLE … SET LOGGED")
+            .with_remedy("ALTER TABLE … SET LOGGED")
     });
     let generated = generated.map(|names| {
         let message = format!(
@@ -448,6 +448,6 @@ async fn check_publication(
         return Ok(None);
     };
     Ok(Some(
-        PreflightFinding::new(FindingSeverity::Fault, message).with_mend(remedy),
+        PreflightFinding::new(FindingSeverity::Fault, message).with_remedy(remedy),
     ))
 }

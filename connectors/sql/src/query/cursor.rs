@@ -77,7 +77,7 @@ impl SqlCursorValue {
             self.text()
         );
         ConnectorError::new(ErrorKind::Corrupt, message)
-            .with_mend("reset the position to read all rows again")
+            .with_remedy("reset the position to read all rows again")
     }
 
     /// Returns the value as text, hex-encoded for bytes.

@@ -135,7 +135,7 @@ impl SqlTableCatalog {
                     "table `{name}` does not exist, and the messages have no row schema to create it from"
                 );
                 return Err(
-                    ConnectorError::new(ErrorKind::Auth, message).with_mend(format!(
+                    ConnectorError::new(ErrorKind::Auth, message).with_remedy(format!(
                         "create it with a column for each field: CREATE TABLE {} (...)",
                         name.quoted(|name| store.quoted(name))
                     )),
@@ -146,7 +146,7 @@ impl SqlTableCatalog {
             if !settings.create_table {
                 let message = format!("table `{name}` does not exist");
                 let hint = format!("set `create_table`, or run: {}", statements.join("; "));
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint));
+                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
             }
             store.execute_ddl(name, &statements).await?;
             tracing::info!(table = %name, "created table");
@@ -200,7 +200,7 @@ impl SqlTableCatalog {
             } else {
                 statements.join("; ")
             };
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint));
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint));
         }
         store.execute_ddl(name, &statements).await?;
         tracing::info!(table = %name, columns = columns.len(), "added columns to table");
@@ -219,7 +219,7 @@ impl SqlTableCatalog {
                 column.name
             );
             return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("rename one of the two columns, or set `on_new_column: ignore`"));
+                .with_remedy("rename one of the two columns, or set `on_new_column: ignore`"));
         }
         Ok(table)
     }

@@ -89,7 +89,7 @@ impl SqlWriteSettings {
     /// Returns the sink terms that follow from these settings.
     pub fn terms(&self) -> SinkCapabilities {
         if self.supports_truncate() {
-            SinkCapabilities::new().understanding(&[TableEventKind::Truncate])
+            SinkCapabilities::new().supporting(&[TableEventKind::Truncate])
         } else {
             SinkCapabilities::new()
         }

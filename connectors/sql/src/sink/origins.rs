@@ -74,10 +74,12 @@ impl TableOriginSet {
         let (pairs, remainder) = numbers.as_chunks::<2>();
         if !rest.is_empty() || !remainder.is_empty() {
             let message = "the offset table contains unreadable table origins";
-            return Err(ConnectorError::new(ErrorKind::Corrupt, message).with_mend(
-                "UPDATE hermod_tokens SET position = NULL WHERE stream = ''; the next \
+            return Err(
+                ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
+                    "UPDATE hermod_tokens SET position = NULL WHERE stream = ''; the next \
                      TRUNCATE will then remove all rows from its target table",
-            ));
+                ),
+            );
         }
         let number = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes);
         let pairs = pairs

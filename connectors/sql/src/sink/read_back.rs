@@ -61,7 +61,7 @@ impl<D: SqlSinkDatabase> DocumentTableReader<D> {
         let table = table.ok_or_else(|| {
             let message =
                 "the sink does not write messages to a single document table, so they cannot be read back";
-            ConnectorError::new(ErrorKind::Invalid, message).with_mend(
+            ConnectorError::new(ErrorKind::Invalid, message).with_remedy(
                 "use a `table` without placeholders, set `mapping: document`, and remove \
                  `columns` and `history`",
             )

@@ -96,5 +96,5 @@ pub(crate) fn connector_error(error: sqlx::Error) -> ConnectorError {
             "the operation is retried automatically",
         ),
     };
-    ConnectorError::new(kind, format!("SQLite error: {text} (error {code})")).with_mend(hint)
+    ConnectorError::new(kind, format!("SQLite error: {text} (error {code})")).with_remedy(hint)
 }

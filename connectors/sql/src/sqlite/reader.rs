@@ -77,7 +77,9 @@ fn confined(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
     };
     if words.any(opens_files) {
         let message = "the query must not contain an ATTACH, VACUUM or PRAGMA statement";
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend("use a single SELECT"));
+        return Err(
+            ConnectorError::new(ErrorKind::Auth, message).with_remedy("use a single SELECT")
+        );
     }
     Ok(AssertSqlSafe(sql))
 }
@@ -108,7 +110,7 @@ fn check_readable(path: &Path) -> Result<(), ConnectorError> {
         ),
         Err(error) => return Err(hermod_connectors_kit::disk::error("open", path, error)),
     };
-    Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint))
+    Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(hint))
 }
 
 /// Converts a SQLite error into a connector error.
@@ -121,7 +123,7 @@ fn query_error(error: sqlx::Error) -> ConnectorError {
         // `no such table: t`, `no such column: c`, `near "FORM": syntax error`.
         Some(sqlite_message) if error.kind() == ErrorKind::Auth => {
             ConnectorError::new(ErrorKind::Auth, format!("SQLite error: {sqlite_message}"))
-                .with_mend("correct `table`, `query`, `key` or `incremental_column`")
+                .with_remedy("correct `table`, `query`, `key` or `incremental_column`")
         }
         _ => error,
     }
@@ -172,7 +174,7 @@ impl SqliteReader {
         }
         let message = format!("file `{}` was replaced", self.path.display());
         Err(ConnectorError::new(ErrorKind::Unavailable, message)
-            .with_mend("no action is needed; the source reopens it automatically"))
+            .with_remedy("no action is needed; the source reopens it automatically"))
     }
 
     async fn rows(&mut self, sql: String) -> Result<Vec<SqliteRow>, ConnectorError> {
@@ -390,7 +392,7 @@ impl SqlQueryReader for SqliteReader {
                     let message = format!("a value in column `{}` is not valid text", column.name);
                     ConnectorError::new(ErrorKind::Auth, message)
                         .with_source(error)
-                        .with_mend("use a `query` that omits the column or CASTs it to BLOB")
+                        .with_remedy("use a `query` that omits the column or CASTs it to BLOB")
                 })?;
                 match value.cursor_value() {
                     None => rows.null(),

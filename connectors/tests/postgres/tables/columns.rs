@@ -183,7 +183,7 @@ async fn on_new_column_adds_ignores_or_pauses() {
         if let Err(error) = written {
             assert_eq!(rule, "refuse");
             let fix = format!("ALTER TABLE \"{schema}\".\"t\" ADD COLUMN \"more\" bigint");
-            assert_eq!(error.mend(), Some(&*fix));
+            assert_eq!(error.remedy(), Some(&*fix));
         }
         let rows = shared().psql(&format!("SELECT * FROM {schema}.t ORDER BY id"));
         assert_eq!(rows.replace('\n', ";"), expected, "{rule}");
@@ -245,7 +245,7 @@ async fn column_limit_is_not_reported_as_missing_privilege() {
         .await
         .unwrap_err();
     assert!(error.to_string().contains("1600 columns"), "{error}");
-    assert_eq!(error.mend(), None);
+    assert_eq!(error.remedy(), None);
     let mut sink = open(&minimal_config(&schema, json!({}))).await;
     assert_eq!(
         sink.write(&batch(1, row())).await.unwrap(),

@@ -90,7 +90,7 @@ async fn missing_privilege_pauses_sink_with_grant_statement() {
     config["connection_string"] = url.into();
     let apply_fix = |error: ConnectorError, expected: &str| {
         assert_eq!(error.kind(), ErrorKind::Auth);
-        assert_eq!(error.mend(), Some(expected), "{error}");
+        assert_eq!(error.remedy(), Some(expected), "{error}");
         shared().psql(expected);
     };
     let error = open_as(&config, context(1)).await.err().unwrap();
@@ -103,7 +103,7 @@ async fn missing_privilege_pauses_sink_with_grant_statement() {
     let error = sink.write(&batch(1, rows.clone())).await.unwrap_err();
     let add_column = format!(r#"ALTER TABLE "{schema}"."t" ADD COLUMN "note" text"#);
     assert_eq!(
-        error.mend(),
+        error.remedy(),
         Some(&*format!("run as the table's owner: {add_column}"))
     );
     shared().psql(&add_column);

@@ -157,7 +157,7 @@ impl SseSink {
         }
         let message = format!("no client is reading stream `{}`", self.config.stream);
         Err(ConnectorError::new(ErrorKind::Unavailable, message)
-            .with_mend("connect a client, or remove `wait_for_reader`"))
+            .with_remedy("connect a client, or remove `wait_for_reader`"))
     }
 }
 
@@ -182,7 +182,7 @@ impl Sink for SseSink {
             });
         }
         let all_accepted = events.len() == outcomes.len();
-        self.broadcast.tell(&batch.token, events)?;
+        self.broadcast.publish(&batch.token, events)?;
         Ok(if all_accepted {
             SinkWriteResult::All
         } else {

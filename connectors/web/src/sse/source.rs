@@ -120,7 +120,7 @@ impl SseListener {
         timeout(limit, self.request()).await.unwrap_or_else(|_| {
             let message = format!("`{}` did not respond within {} ms", display_url(&self.url), limit.as_millis());
             Err(ConnectorError::new(ErrorKind::Unavailable, message)
-                .with_mend("if the service responds only with its first event, set `idle_timeout_ms` above the longest gap between events"))
+                .with_remedy("if the service responds only with its first event, set `idle_timeout_ms` above the longest gap between events"))
         })
     }
 
@@ -161,7 +161,7 @@ impl SseListener {
                 "`{}` responded with `{media_type}`, which is not an event stream",
                 display_url(&self.url)
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                 "set `url` to an event stream, or use the `http` source for other responses",
             ));
         }

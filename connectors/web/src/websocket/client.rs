@@ -183,7 +183,7 @@ impl WebSocketClientConnection {
                 self.endpoint
             );
             return ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("raise `max_message_bytes`");
+                .with_remedy("raise `max_message_bytes`");
         }
         let message = format!("the connection to `{}` was lost", self.endpoint);
         ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)

@@ -115,7 +115,7 @@ impl WebSocketSink {
             let reply = timeout(limit, connection.recv()).await.map_err(|_| {
                 let message = format!("no reply to a message within {} ms", limit.as_millis());
                 ConnectorError::new(ErrorKind::Unavailable, message)
-                    .with_mend("remove `require_ack` if the server does not send replies")
+                    .with_remedy("remove `require_ack` if the server does not send replies")
             })??;
             let outcome = outcome_from_reply(&reply.into_data(), &record.message);
             let is_written = outcome == RecordOutcome::Written;

@@ -160,7 +160,7 @@ fn read(
     if has_errors {
         return None;
     }
-    assignments.sort_by_key(|one| !one.path.is_many());
+    assignments.sort_by_key(|one| !one.path.has_wildcard());
     let mut normalized = Map::new();
     normalized.insert("fields".to_owned(), Value::Object(fields));
     Some(ConfiguredStep {
@@ -261,7 +261,7 @@ impl MappingStep {
     fn map(&self, root: &mut Value, what: &str) -> Result<(), TransformError> {
         let found = match root {
             Value::Object(_) => None,
-            Value::Array(_) if self.0.iter().all(|one| one.path.is_many()) => None,
+            Value::Array(_) if self.0.iter().all(|one| one.path.has_wildcard()) => None,
             Value::Array(_) => Some("an array"),
             _ => Some("a scalar"),
         };

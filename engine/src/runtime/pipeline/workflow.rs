@@ -292,7 +292,7 @@ impl Workflow {
     /// Returns [`DeadLetterError`], in which case nothing is replayed.
     pub async fn replay(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
         let overrides: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
-        self.replay_saying(&overrides).await
+        self.replay_with_payloads(&overrides).await
     }
 
     /// Like [`Self::replay`], but replays one dead letter with a new payload.
@@ -300,7 +300,7 @@ impl Workflow {
     /// # Errors
     /// See [`Self::replay`].
     pub async fn replay_as(&self, seq: u64, payload: Bytes) -> Result<u64, DeadLetterError> {
-        self.replay_saying(&[(seq, Some(payload))]).await
+        self.replay_with_payloads(&[(seq, Some(payload))]).await
     }
 
     /// Like [`Self::replay`], but replaces each payload for which a new one is given.

@@ -162,7 +162,7 @@ async fn moved_or_recovered_store_keeps_all_objects_and_its_identity() {
     let old = open(&store).await.unwrap();
     let state = old.copy().await.unwrap();
     old.close().await;
-    RaftStore::found(&moved, ("n1", Some(7)), &state)
+    RaftStore::bootstrap(&moved, ("n1", Some(7)), &state)
         .await
         .unwrap();
     let recovered = RaftStore::recover(&store, &rebuilt).await.unwrap();

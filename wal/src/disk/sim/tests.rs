@@ -111,7 +111,7 @@ fn failed_sync_marks_data_clean_and_may_lose_it() {
 fn failed_or_out_of_space_write_may_leave_a_prefix() {
     let disk = SimDisk::new(3);
     let file = file(&disk);
-    disk.set_room(Some(2 * PAGE as u64 + 100));
+    disk.set_capacity(Some(2 * PAGE as u64 + 100));
     let error = file.write_at(&[5; 300], 2 * PAGE as u64).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::StorageFull);
     assert_eq!(disk.content(&path("a"))[2 * PAGE..], [5; 100]);

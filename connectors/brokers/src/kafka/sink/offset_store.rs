@@ -97,7 +97,7 @@ impl KafkaOffsetEntries {
             .await
             .map_err(|_| {
                 let message = format!("timed out reading the offset topic `{topic}`");
-                ConnectorError::new(ErrorKind::Unavailable, message).with_mend(
+                ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(
                     "run `kafka-transactions.sh find-hanging` to look for a hanging transaction",
                 )
             })?
@@ -265,6 +265,6 @@ async fn create_offset_topic(kafka: &Kafka, name: &str) -> Result<(), ConnectorE
             "kafka-topics.sh --create --topic {name} --partitions 1 --config cleanup.policy=compact"
         );
         let message = format!("cannot create the offset topic `{name}`: {error}");
-        error.reworded(message).with_mend(remedy)
+        error.reworded(message).with_remedy(remedy)
     })
 }

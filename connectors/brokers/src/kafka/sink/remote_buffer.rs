@@ -88,7 +88,7 @@ impl KafkaRemoteBuffer {
         {
             let message = format!("the topic `{topic}` has a replication factor of only {copies}");
             let error = ConnectorError::new(ErrorKind::Invalid, message);
-            return Err(error.with_mend("kafka-reassign-partitions.sh"));
+            return Err(error.with_remedy("kafka-reassign-partitions.sh"));
         }
         let bytes_max = KafkaTopicLimits::fetch(&kafka, &topic).await?.bytes_max;
         let mut journal = Self {

@@ -131,7 +131,7 @@ impl KafkaPartitionTracker {
     pub(crate) fn report_loss(&self, lost: String) -> Result<(), ConnectorError> {
         if self.on_loss == KafkaLossPolicy::Stop {
             let remedy = "set `on_loss` to `continue` to resume from the oldest available record";
-            return Err(ConnectorError::gap(lost).with_mend(remedy));
+            return Err(ConnectorError::gap(lost).with_remedy(remedy));
         }
         tracing::warn!("{lost}");
         self.lock().last_loss = Some(lost);

@@ -16,17 +16,17 @@ pub(crate) async fn check_sink(
     if config.qos > capabilities.qos_max {
         let text = format!("the broker supports at most QoS {}", capabilities.qos_max);
         let remedy = format!("qos: {}", capabilities.qos_max);
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
     }
     if config.retain && !capabilities.retain_available {
         let text = "the broker does not support retained messages";
         findings
-            .push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend("retain: false"));
+            .push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy("retain: false"));
     }
     if config.qos == 0 {
         let text =
             "QoS 0 messages are not acknowledged, so any that are lost in transit are not resent";
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend("qos: 1"));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy("qos: 1"));
     } else if config.access.version == MqttVersion::V3 {
         let text = "with MQTT 3.1.1, a broker also acknowledges messages that it discards, such as those \
          that are too large or sent to a forbidden topic";
@@ -35,7 +35,7 @@ pub(crate) async fn check_sink(
         } else {
             "version: v5"
         };
-        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(remedy));
     }
     if route.fixed().is_some_and(|topic| topic.starts_with('$')) {
         let text = "topics that start with `$` are reserved for the broker, and wildcard subscriptions do not match them";

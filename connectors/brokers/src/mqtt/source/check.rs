@@ -66,7 +66,7 @@ pub(crate) async fn check_source(
         } else {
             "clean_session: false"
         };
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
     } else if is_mosquitto(&mut connection).await {
         findings.extend(mosquitto_findings());
     }
@@ -113,8 +113,8 @@ fn mosquitto_findings() -> [PreflightFinding; 2] {
         "Mosquitto queues 1,000 messages for a disconnected client and silently drops any more";
     [
         PreflightFinding::new(FindingSeverity::Note, persistence_note)
-            .with_mend("persistence true\nautosave_interval 1\nautosave_on_changes true"),
+            .with_remedy("persistence true\nautosave_interval 1\nautosave_on_changes true"),
         PreflightFinding::new(FindingSeverity::Note, queue_note)
-            .with_mend("max_queued_messages 1000000"),
+            .with_remedy("max_queued_messages 1000000"),
     ]
 }

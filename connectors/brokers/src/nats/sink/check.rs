@@ -28,7 +28,7 @@ pub(crate) async fn check_sink(
                 let text = format!("no stream is bound to subject `{subject}`");
                 let fix = format!("nats stream add --subjects \"{subject}\"");
                 return Ok(vec![
-                    PreflightFinding::new(FindingSeverity::Fault, text).with_mend(fix),
+                    PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(fix),
                 ]);
             }
             Err(error) => return Err(error::request_error(&error)),
@@ -57,7 +57,7 @@ fn check_sink_stream(info: &Info) -> Vec<PreflightFinding> {
             config.name
         );
         let fix = "set `sync_interval: always` in `jetstream {}`, or use three replicas";
-        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_mend(fix));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_remedy(fix));
     }
     findings
 }

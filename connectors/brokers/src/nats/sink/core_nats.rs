@@ -166,7 +166,7 @@ impl SinkConnector for NatsCoreSink {
     }
 
     fn terms(_options: &Self::Config) -> SinkCapabilities {
-        SinkCapabilities::new().appending().in_lanes()
+        SinkCapabilities::new().appending().with_parallel_lanes()
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {

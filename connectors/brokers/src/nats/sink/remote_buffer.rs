@@ -79,7 +79,7 @@ impl NatsRemoteBuffer {
             );
             let required = name.copies.unwrap_or(1);
             let fix = format!("nats stream edit {} --replicas {required}", location.stream);
-            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_mend(fix));
+            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(fix));
         }
         let max_payload = connection
             .client

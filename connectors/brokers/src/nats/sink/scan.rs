@@ -33,7 +33,7 @@ impl NatsSubjectScan {
         let subject = route.fixed().ok_or_else(|| {
             let message =
                 "the sink publishes to multiple subjects, so its messages cannot be read back";
-            invalid(message.to_owned()).with_mend("set a fixed `subject`")
+            invalid(message.to_owned()).with_remedy("set a fixed `subject`")
         })?;
         let connection = NatsConnection::open(&options.access).await?;
         let context = connection.jetstream(&options.access, options.domain.as_deref());
@@ -51,7 +51,7 @@ impl NatsSubjectScan {
                 let message =
                     format!("stream `{name}` deletes consumed messages, so it cannot be read back");
                 return Err(
-                    invalid(message).with_mend("use a stream created with `--retention limits`")
+                    invalid(message).with_remedy("use a stream created with `--retention limits`")
                 );
             }
             let config = pull::Config {

@@ -245,7 +245,7 @@ impl SourceConnector for NatsCoreSource {
         let text = "messages published while the workflow is not subscribed are lost";
         let fix = "bind a stream to the subject and read it with the `nats` source";
         Ok(vec![
-            PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix),
+            PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(fix),
         ])
     }
 }

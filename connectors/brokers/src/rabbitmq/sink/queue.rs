@@ -65,7 +65,7 @@ impl SinkConnector for RabbitmqQueueSink {
     }
 
     fn terms(_options: &Self::Config) -> SinkCapabilities {
-        SinkCapabilities::new().in_lanes()
+        SinkCapabilities::new().with_parallel_lanes()
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {

@@ -97,5 +97,5 @@ impl SourceConnector for RabbitmqQueueSource {
 fn queue_not_found(queue: &str) -> ConnectorError {
     let message = format!("queue `{queue}` does not exist");
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("create the queue, or set `create` to `quorum` or `classic`")
+        .with_remedy("create the queue, or set `create` to `quorum` or `classic`")
 }

@@ -107,5 +107,5 @@ impl SourceConnector for RabbitmqStreamSource {
 fn stream_not_found(stream: &str) -> ConnectorError {
     let message = format!("stream `{stream}` does not exist");
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("create a durable queue with the argument `x-queue-type: stream`")
+        .with_remedy("create a durable queue with the argument `x-queue-type: stream`")
 }

@@ -30,7 +30,7 @@ impl RedisStreamScan {
             let message =
                 "the sink does not write whole messages to a single stream, so they cannot be read back";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("use a `stream` without placeholders and set `fields: message`")
+                .with_remedy("use a `stream` without placeholders and set `fields: message`")
         })?;
         let link = RedisConnection::open(&config.server).await?;
         let mut last = cmd("XREVRANGE");

@@ -96,7 +96,7 @@ pub(crate) fn handle_loss(
     match on_loss {
         RedisLossPolicy::Stop => {
             let hint = "set `on_loss` to `continue` to resume with the remaining entries";
-            Err(ConnectorError::gap(lost).with_mend(hint))
+            Err(ConnectorError::gap(lost).with_remedy(hint))
         }
         RedisLossPolicy::Continue => {
             tracing::warn!("{lost}");

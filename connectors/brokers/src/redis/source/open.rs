@@ -136,7 +136,7 @@ async fn initial_cursor(
                  unknown which entries went to its other consumers"
             );
             return Err(ConnectorError::new(ErrorKind::Corrupt, message)
-                .with_mend("set `group` again, or reset the source position"));
+                .with_remedy("set `group` again, or reset the source position"));
         }
         None if config.start == RedisStartFrom::New => {
             let info = stream_info(link, stream).await?.unwrap_or_default();

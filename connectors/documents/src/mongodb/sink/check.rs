@@ -89,7 +89,7 @@ async fn check_server(connection: &mut MongodbConnection) -> Vec<PreflightFindin
 
 fn check_collection(name: &str, info: &RawDocument) -> Vec<PreflightFinding> {
     let fault = |text: String, remedy: &str| {
-        PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy)
+        PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy)
     };
     let mut findings = Vec::new();
     match info.get_str("type").unwrap_or("collection") {
@@ -153,5 +153,5 @@ fn check_id_type<'a>(
         MongodbIdType::Number => "id_type: number",
         MongodbIdType::Text | MongodbIdType::Auto => "id_type: text",
     };
-    Some(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy))
+    Some(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy))
 }

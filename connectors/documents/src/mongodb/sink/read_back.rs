@@ -37,7 +37,7 @@ impl MongodbReadBack {
         let collection = collection.ok_or_else(|| {
             let message = "messages cannot be read back because they are not stored in a single collection under their IDs";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("use a fixed `collection` and `operation: upsert`, and remove `id`")
+                .with_remedy("use a fixed `collection` and `operation: upsert`, and remove `id`")
         })?;
         Ok(Self {
             connect_options: config.server.connect_options()?,

@@ -20,10 +20,11 @@ pub(crate) async fn run(
     if connection.server_info.replica_set.is_none() && !connection.server_info.is_router {
         let text = "the server is standalone, but change streams require a replica set";
         let finding = PreflightFinding::new(FindingSeverity::Fault, text);
-        findings
-            .push(finding.with_mend(
+        findings.push(
+            finding.with_remedy(
                 "set `replSetName` in the server configuration, then run rs.initiate()",
-            ));
+            ),
+        );
     }
     findings.extend(oplog_window(&mut connection).await);
     let name = &config.collection;
@@ -44,7 +45,7 @@ pub(crate) async fn run(
         let remedy = format!(
             "db.runCommand({{collMod: \"{name}\", changeStreamPreAndPostImages: {{enabled: true}}}})"
         );
-        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_remedy(remedy));
     }
     Ok(findings)
 }

@@ -383,7 +383,7 @@ impl MongodbCollectionReader {
             280 | 286 | 40_576 => ConnectorError::gap(self.history_lost_message(&server_error)),
             40_573 => {
                 let message = format!("cannot read changes from `{collection}`: {server_error}");
-                ConnectorError::new(ErrorKind::Auth, message).with_mend(
+                ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                     "change streams require a replica set; to convert a standalone server, set \
                      `replSetName` in its configuration and run rs.initiate()",
                 )
@@ -393,7 +393,7 @@ impl MongodbCollectionReader {
                     "a change event in `{collection}` exceeds the server's size limit: {server_error}"
                 );
                 ConnectorError::new(ErrorKind::Corrupt, message)
-                    .with_mend("upgrade to MongoDB 6.0.9, 7.0 or newer, which split large events")
+                    .with_remedy("upgrade to MongoDB 6.0.9, 7.0 or newer, which split large events")
             }
             _ => {
                 let error = server_error.to_connector_error(&format!("reading `{collection}`"));

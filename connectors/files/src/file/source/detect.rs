@@ -103,7 +103,7 @@ pub(super) fn findings(
     Ok(found.map_or_else(Vec::new, |dialect| {
         let mut found = dialect.findings(&settings, &sample);
         let other = first_invalid_json_line(&sample, &dialect, &settings);
-        if let Some(line) = other.filter(|_| dialect.begins_as_json(&sample)) {
+        if let Some(line) = other.filter(|_| dialect.starts_as_json(&sample)) {
             found.push(format!("line {line} is not valid JSON (`format`)"));
         }
         found
@@ -161,7 +161,7 @@ fn sample(file: &File, config: &LocalFilesConfig, ends: bool) -> io::Result<Opti
     let mut is_truncated = false;
     if let Some(mut decompressor) = StreamDecompressor::new(compression)? {
         let mut text = Vec::new();
-        let used = decompressor.unpack(&bytes, &mut text)?;
+        let used = decompressor.decompress_chunk(&bytes, &mut text)?;
         is_truncated = used < bytes.len();
         bytes = text;
     }

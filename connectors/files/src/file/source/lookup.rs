@@ -104,7 +104,7 @@ impl FileLookup {
         let path = Path::new(&self.config.local_path);
         let metadata = tokio::fs::metadata(path).await;
         let metadata = metadata.map_err(|error| {
-            disk::error("read", path, error).with_mend("create the file, or correct `local_path`")
+            disk::error("read", path, error).with_remedy("create the file, or correct `local_path`")
         })?;
         let age = metadata
             .modified()
@@ -134,8 +134,11 @@ impl FileLookup {
             "`{}` keeps changing while it is being read",
             self.config.local_path
         );
-        Err(ConnectorError::new(ErrorKind::Unavailable, message)
-            .with_mend("write to a temporary file and rename it to this path when it is complete"))
+        Err(
+            ConnectorError::new(ErrorKind::Unavailable, message).with_remedy(
+                "write to a temporary file and rename it to this path when it is complete",
+            ),
+        )
     }
 
     async fn records(&self) -> Result<HashMap<String, Bytes>, ConnectorError> {
@@ -169,7 +172,7 @@ impl FileLookup {
                         BYTES_MAX >> 20
                     );
                     return Err(ConnectorError::new(ErrorKind::Auth, message)
-                        .with_mend("load the records into a database such as SQLite"));
+                        .with_remedy("load the records into a database such as SQLite"));
                 }
                 records.insert(key, record);
             }
@@ -181,7 +184,7 @@ impl FileLookup {
                 self.by.join("`, `")
             );
             return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("correct `by` in the `lookup` step, or add the fields to the file"));
+                .with_remedy("correct `by` in the `lookup` step, or add the fields to the file"));
         }
         Ok(records)
     }

@@ -115,7 +115,7 @@ impl OpenSourceFile {
         let mut parser = RecordParser::begin(dialect, config.format_settings());
         if dialect.place(position.offset) > 0 {
             let text = FileText::open(file.try_clone()?, &parser.manner, sheet)?;
-            parser.pass_beginning(text, config.line_bytes_max)?;
+            parser.skip_preamble(text, config.line_bytes_max)?;
         }
         let mut text = FileText::resume(file.try_clone()?, position.offset, &parser.manner, sheet)?;
         if let Some(sum) = checkpoint.sum {

@@ -270,7 +270,7 @@ impl TranscodedText {
             DecompressionState::Streaming(decompressor) => {
                 let mut text = Vec::with_capacity(TEXT_BYTES);
                 let used = decompressor
-                    .unpack(window.unread(), &mut text)
+                    .decompress_chunk(window.unread(), &mut text)
                     .map_err(|error| {
                         let offset = window.offset();
                         let message =

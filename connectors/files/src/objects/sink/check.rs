@@ -45,7 +45,7 @@ pub(crate) async fn check_bucket(
         let text = "these credentials cannot read objects, so some messages may be duplicated after a crash";
         let finding = PreflightFinding::new(FindingSeverity::Warning, text);
         findings.push(
-            finding.with_mend("grant the account permission to read objects (`s3:GetObject`)"),
+            finding.with_remedy("grant the account permission to read objects (`s3:GetObject`)"),
         );
     }
     match bucket.store.delete(&path).await {

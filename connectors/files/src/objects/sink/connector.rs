@@ -276,7 +276,7 @@ impl<S: ObjectService> SinkConnector for ObjectSink<S> {
 
     fn terms(config: &Self::Config) -> SinkCapabilities {
         let limit = UnflushedLimits::new(config.object_bytes, config.object_age_ms);
-        SinkCapabilities::new().confirming_later(limit)
+        SinkCapabilities::new().with_deferred_confirmation(limit)
     }
 
     async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {

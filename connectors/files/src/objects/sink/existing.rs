@@ -49,7 +49,7 @@ pub(super) async fn starts_with(
         loop {
             let before = text.len();
             let consumed = if let Some(decompressor) = &mut decompressor {
-                decompressor.unpack(&chunk[used..], &mut text)
+                decompressor.decompress_chunk(&chunk[used..], &mut text)
             } else {
                 text.extend_from_slice(&chunk[used..]);
                 Ok(chunk.len() - used)

@@ -264,5 +264,5 @@ impl ObjectFlushWindow {
 fn spool_error(error: &io::Error) -> ConnectorError {
     let message = format!("cannot spool objects to disk: {error}");
     ConnectorError::new(ErrorKind::Unavailable, message)
-        .with_mend("free up disk space, or set `spool_dir` to another directory")
+        .with_remedy("free up disk space, or set `spool_dir` to another directory")
 }

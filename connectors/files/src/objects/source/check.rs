@@ -57,7 +57,7 @@ pub(crate) async fn check_bucket(
     if let Some(warning) = invalid_names_warning(&bucket.invalid_names.names()) {
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, warning)
-                .with_mend("rename these objects"),
+                .with_remedy("rename these objects"),
         );
     }
     Ok(findings)

@@ -203,7 +203,7 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
                     json: "ndjson",
                     raw: "raw",
                 },
-                ..told::RecordOptions::nothing(self.format.text_format())
+                ..told::RecordOptions::unset(self.format.text_format())
             },
             sheet: self.sheet.clone(),
             order: self.order,

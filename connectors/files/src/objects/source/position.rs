@@ -169,7 +169,7 @@ impl CompletedObjectShard {
         if self.marks.len() > MAX_MARKS {
             let message = "too many objects were modified in the same second to track which ones have been read";
             return Err(ConnectorError::new(ErrorKind::Corrupt, message)
-                .with_mend("if new keys always sort after existing ones, set `order: name`"));
+                .with_remedy("if new keys always sort after existing ones, set `order: name`"));
         }
         Ok(())
     }

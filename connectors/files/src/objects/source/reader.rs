@@ -196,7 +196,7 @@ impl ObjectSourceReader {
                 }
                 Err(error) => {
                     let fix = "fix or remove the object, or set `on_trouble: skip`";
-                    return Err(error.with_mend(fix));
+                    return Err(error.with_remedy(fix));
                 }
             }
         }

@@ -61,7 +61,7 @@ pub(crate) fn check_engine(table: &MysqlCatalogTable) -> Result<(), ConnectorErr
         table.engine
     );
     let fix = format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted_name());
-    Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix))
+    Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(fix))
 }
 
 /// Opens a consistent view of the tables and returns it with the matching binlog position. Returns

@@ -144,7 +144,7 @@ pub(crate) async fn start_stream(
                     "binlog file `{file}` is larger than 4 GiB, and the replication protocol \
                      cannot request offset {at}"
                 );
-                ConnectorError::gap(message).with_mend("SET GLOBAL max_binlog_size = 1073741824")
+                ConnectorError::gap(message).with_remedy("SET GLOBAL max_binlog_size = 1073741824")
             })?;
             let mut body = at.to_le_bytes().to_vec();
             body.extend([0; 2]);

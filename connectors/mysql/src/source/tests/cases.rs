@@ -339,7 +339,7 @@ async fn insert_with_partial_row_image_stops_source() {
     assert_eq!(reader.read(1).await.len(), 1);
     let error = reader.read_until_error().await;
     assert!(error.is_gap(), "{}", error.report());
-    let remedy = error.mend().unwrap_or_default();
+    let remedy = error.remedy().unwrap_or_default();
     assert!(remedy.contains("binlog_row_image = 'FULL'"), "{remedy}");
 }
 

@@ -44,9 +44,9 @@ async fn open_fails_when_row_image_is_not_full() {
     let server = MariaDb::start_with(&[("binlog-row-image", "NOBLOB")]);
     let factory = factory(&server, "test", &json!({}));
     let error = CdcReader::try_open(&factory, None).await.err().unwrap();
-    assert_eq!(error.mend(), Some("SET GLOBAL binlog_row_image = 'FULL'"));
+    assert_eq!(error.remedy(), Some("SET GLOBAL binlog_row_image = 'FULL'"));
     assert_eq!(error.kind().policy(), ErrorPolicy::Pause);
-    server.sql(error.mend().unwrap());
+    server.sql(error.remedy().unwrap());
     CdcReader::open(&factory, None).await.close().await;
 }
 

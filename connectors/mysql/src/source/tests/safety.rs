@@ -253,7 +253,7 @@ async fn i11_rejects_large_table_that_reading_would_lock() {
         .read_until_error()
         .await;
     assert_eq!(error.kind(), ErrorKind::Auth);
-    server.run(error.mend().unwrap());
+    server.run(error.remedy().unwrap());
     let mut reader = CdcReader::open(&source, None).await;
     reader.read(2000).await;
     reader.close().await;

@@ -40,8 +40,9 @@ pub(crate) async fn run_ddl(
         .await
         .map_err(connector_error)?;
     // Only the owner may alter an existing table.
-    Err(error
-        .with_mend(grant.unwrap_or_else(|| format!("run as the table's owner: {statements_sql}"))))
+    Err(error.with_remedy(
+        grant.unwrap_or_else(|| format!("run as the table's owner: {statements_sql}")),
+    ))
 }
 
 /// Returns the GRANT that allows the user to create a table, or `None` if it is already allowed.

@@ -69,7 +69,7 @@ pub(crate) async fn describe(
     let persistence: &str = found.try_get(3).map_err(connector_error)?;
     let config_error = |message, remedy| {
         let error = ConnectorError::new(ErrorKind::Auth, message);
-        Err(ConnectorError::with_mend(error, remedy))
+        Err(ConnectorError::with_remedy(error, remedy))
     };
     if !matches!(relation, "r" | "p") {
         let message = format!("`{name}` is not a table");

@@ -35,7 +35,7 @@ pub(crate) struct IdentityProblem {
 
 impl IdentityProblem {
     pub(crate) fn finding(&self, weight: FindingSeverity) -> PreflightFinding {
-        PreflightFinding::new(weight, self.text.clone()).with_mend(self.fix.clone())
+        PreflightFinding::new(weight, self.text.clone()).with_remedy(self.fix.clone())
     }
 }
 
@@ -94,7 +94,7 @@ pub(crate) async fn members_query(catalog: &mut PgCatalog) -> Result<String, Con
 /// Creates the error that prevents the source from starting.
 pub(crate) fn startup_error(problems: &[IdentityProblem]) -> ConnectorError {
     let message = format!("cannot start CDC: {}", texts(problems));
-    ConnectorError::new(ErrorKind::Auth, message).with_mend(fixes(problems, usize::MAX))
+    ConnectorError::new(ErrorKind::Auth, message).with_remedy(fixes(problems, usize::MAX))
 }
 
 /// Describes problems with their fixes, for a warning.

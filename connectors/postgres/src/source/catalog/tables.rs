@@ -256,7 +256,7 @@ pub(crate) async fn resolve_for_resnapshot(
             let message =
                 format!("`{schema}.{name}` has no key, which an incremental snapshot requires");
             let remedy = format!("ALTER TABLE {} ADD PRIMARY KEY (…)", table(schema, name));
-            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_mend(remedy));
+            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_remedy(remedy));
         }
     }
     Ok(ids)

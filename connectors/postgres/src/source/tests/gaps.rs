@@ -59,7 +59,7 @@ async fn dropped_publication_is_a_gap_and_is_not_silently_recreated() {
         let error = expect_gap(&fixture, &position).await;
         let expected = format!("the publication `{name}` does not exist");
         assert!(error.to_string().contains(&expected), "{error}");
-        assert!(error.mend().unwrap().contains("`when_needed`"));
+        assert!(error.remedy().unwrap().contains("`when_needed`"));
     }
 
     // Follows the advice in the error.
@@ -176,7 +176,7 @@ async fn check_newer_publication(server: &PostgresTestServer) {
     assert!(error.is_gap(), "{}", error.report());
     let remedy = format!("SELECT pg_drop_replication_slot('{name}')");
     assert!(
-        error.mend().unwrap().contains(&remedy),
+        error.remedy().unwrap().contains(&remedy),
         "{}",
         error.report()
     );
@@ -192,7 +192,7 @@ async fn position_can_request_full_restart() {
     let mut source = fixture.open(None).await.unwrap();
     let (_, position) = read(&mut source, 1).await;
     source.close().await.unwrap();
-    let restart = Position::encode(1, &decode_position(&position).begin_anew());
+    let restart = Position::encode(1, &decode_position(&position).restart_snapshot());
     // This also holds after a crash before anything from the restart is stored.
     for _ in 0..2 {
         let mut source = fixture.open(Some(restart.clone())).await.unwrap();
@@ -255,7 +255,7 @@ async fn queued_keyless_table_that_is_reloaded_is_a_recoverable_gap() {
     assert!(error.is_gap(), "{}", error.report());
     assert!(error.to_string().contains(r#""k""#), "{error}");
     // Follows the advice in the error.
-    let remedy = error.mend().unwrap();
+    let remedy = error.remedy().unwrap();
     let drop = remedy.split('`').nth(1).unwrap();
     assert!(remedy.contains("`when_needed`"), "{remedy}");
     fixture.run(drop);

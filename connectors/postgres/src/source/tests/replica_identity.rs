@@ -132,7 +132,7 @@ async fn check_managed(fixture: &CdcFixture<'_>, major: u32, case: &str) {
         let refusal = fixture.open(None).await.err().expect(case);
         assert_eq!(refusal.kind(), ErrorKind::Auth, "{case}");
         assert_eq!(fixture.run(&count_leftovers_sql(name)), "0", "{case}");
-        let fix = refusal.mend().unwrap();
+        let fix = refusal.remedy().unwrap();
         // `CONCURRENTLY` cannot run in a transaction, and the columns are a placeholder for the
         // user to fill in.
         let fix = fix.replace(" CONCURRENTLY", "");
@@ -243,7 +243,7 @@ async fn i11_new_table_without_replica_identity_is_excluded_until_fixed() {
     let wildcard = fixture.config.tables.clone();
     fixture.config.tables.push(format!("{}.late", fixture.name));
     let error = fixture.open(Some(position.clone())).await.err().unwrap();
-    assert!(error.mend().unwrap().contains("REPLICA IDENTITY FULL"));
+    assert!(error.remedy().unwrap().contains("REPLICA IDENTITY FULL"));
 
     fixture.config.tables = wildcard;
     let mut source = fixture.open(Some(position)).await.unwrap();

@@ -80,7 +80,7 @@ async fn missing_privileges_are_reported_with_statements_that_grant_them() {
     let probed = PostgresCdcSource::probe(&fixture.config).await.unwrap_err();
     let opened = fixture.open(None).await.err().unwrap();
     for error in [probed, opened] {
-        let fix = error.mend().unwrap_or_default();
+        let fix = error.remedy().unwrap_or_default();
         assert!(
             fix.contains(&format!(r#"ALTER ROLE "{user}" REPLICATION"#)),
             "{fix}"
@@ -292,7 +292,7 @@ async fn user_managed_publication_must_contain_configured_tables() {
         .err()
         .expect("it names another table");
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Auth);
-    fixture.run(error.mend().unwrap());
+    fixture.run(error.remedy().unwrap());
     fixture.open_without_snapshot().await.close().await.unwrap();
     assert!(
         fixture.run(&format!(

@@ -26,7 +26,7 @@ pub(crate) async fn probe(options: &SqliteSinkOptions) -> Result<(), ConnectorEr
     if found.map_err(connector_error)?.is_none() && !options.create_table {
         let message = format!("table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("create it, or set `create_table`"));
+            .with_remedy("create it, or set `create_table`"));
     }
     Ok(())
 }
@@ -63,7 +63,7 @@ fn table_findings(table: &SqlTargetTable) -> Vec<PreflightFinding> {
         );
         findings.push(
             PreflightFinding::new(FindingSeverity::Warning, text)
-                .with_mend("recreate the table with a primary key"),
+                .with_remedy("recreate the table with a primary key"),
         );
     }
     let numeric_types = ["NUM", "DEC", "BOOL", "DATE", "TIME"];
@@ -80,7 +80,7 @@ fn table_findings(table: &SqlTargetTable) -> Vec<PreflightFinding> {
             );
             findings.push(
                 PreflightFinding::new(FindingSeverity::Warning, text)
-                    .with_mend("declare the column as TEXT"),
+                    .with_remedy("declare the column as TEXT"),
             );
         }
     }

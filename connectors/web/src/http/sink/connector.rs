@@ -90,7 +90,7 @@ impl SinkConnector for HttpSinkConnector {
     }
 
     fn terms(_options: &Self::Config) -> SinkCapabilities {
-        SinkCapabilities::new().appending().in_lanes()
+        SinkCapabilities::new().appending().with_parallel_lanes()
     }
 
     fn partial(options: &Self::Config) -> bool {

@@ -82,7 +82,7 @@ pub(crate) async fn check(
             let text = "the service has more pages, but only the first is read";
             findings.push(
                 PreflightFinding::new(FindingSeverity::Warning, text)
-                    .with_mend("pages: {type: link}"),
+                    .with_remedy("pages: {type: link}"),
             );
         }
         Ok(None) => {}
@@ -91,7 +91,7 @@ pub(crate) async fn check(
         let text = "pagination uses page numbers: if records are deleted or changed during a poll, others \
          can shift to a page that was already read and be skipped";
         let remedy = "set `pages` to `cursor`, `next`, `link` or `offset` if the service supports one of them";
-        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy));
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_remedy(remedy));
     }
     if config.id.is_none() && config.changes.is_none() {
         let text = "every poll reads all records; set `id` to skip those returned by the previous poll, or \

@@ -178,7 +178,7 @@ impl HttpLookup {
     /// Parses a response body.
     fn parse_response(&self, body: &[u8]) -> Result<LookupResult, ConnectorError> {
         let fail = |message: String, remedy: &str| {
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(remedy))
+            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(remedy))
         };
         let Ok(document) = parse_json(body) else {
             return fail(

@@ -92,7 +92,7 @@ impl<'a> HttpPaginator<'a> {
                 self.requested.len(),
                 display_url(&request.url)
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                 "check `pages`: the service must return a different cursor or URL for each \
                  page, and none on the last",
             ));
@@ -208,7 +208,7 @@ fn repeated_page_error(parameter: &str) -> ConnectorError {
         "the second page has the same records as the first; the service appears to ignore `{parameter}`"
     );
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("set `pages` to a strategy that the service supports, or remove it if there is only one page")
+        .with_remedy("set `pages` to a strategy that the service supports, or remove it if there is only one page")
 }
 
 /// Returns the cursor or URL in a response. On the last page it is missing or empty.

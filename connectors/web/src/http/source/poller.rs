@@ -130,7 +130,7 @@ impl HttpPoller {
                 "the source position is corrupt: `{text}` is neither a timestamp nor a number"
             );
             ConnectorError::new(ErrorKind::Corrupt, message)
-                .with_mend("reset the position to reread all records")
+                .with_remedy("reset the position to reread all records")
         })
     }
 
@@ -180,7 +180,7 @@ impl HttpPoller {
                         let message = "the service rejected the request for the next page twice, even after \
                          the poll was restarted";
                         let error = ConnectorError::new(ErrorKind::Auth, message);
-                        return Err(error.with_mend("check `pages`"));
+                        return Err(error.with_remedy("check `pages`"));
                     }
                     continue;
                 }
@@ -348,7 +348,7 @@ impl HttpPoller {
             return Ok(());
         };
         Err(
-            ConnectorError::new(ErrorKind::Auth, message).with_mend(format!(
+            ConnectorError::new(ErrorKind::Auth, message).with_remedy(format!(
                 "narrow the request with `parameters` or `changes`, or raise `{key}`"
             )),
         )
@@ -456,7 +456,7 @@ impl HttpPollState {
                     "records are out of order: the one with the value `{}` came after newer ones",
                     watermark.text
                 );
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+                return Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                     "have the service sort by the `changes.field` field, or remove `changes.ascending`",
                 ));
             }

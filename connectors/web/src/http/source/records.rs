@@ -109,7 +109,7 @@ fn record_array<'a>(
                 format!("arrays found: {}", lists.join(", "))
             };
             let message = format!("expected an array at `{path}`, but the value {what}; {found}");
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+            Err(ConnectorError::new(ErrorKind::Auth, message).with_remedy(
                 "set `data_path` to the array of records, or set `data_optional: true` if the \
                  service omits empty arrays",
             ))
@@ -217,7 +217,7 @@ fn invalid_json_error(body: &[u8], error: &serde_json::Error) -> ConnectorError 
     if body.trim_ascii().starts_with(b"<") {
         let message = "expected JSON, but the response is HTML or XML";
         return ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("set `url` to the API endpoint, and check the credentials");
+            .with_remedy("set `url` to the API endpoint, and check the credentials");
     }
     let (line, column) = (error.line(), error.column());
     if error.is_eof() {
@@ -226,7 +226,7 @@ fn invalid_json_error(body: &[u8], error: &serde_json::Error) -> ConnectorError 
     }
     let message = format!("the response is not valid JSON (line {line}, column {column})");
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("set `format` to the format that the service returns")
+        .with_remedy("set `format` to the format that the service returns")
 }
 
 #[cfg(test)]

@@ -209,7 +209,7 @@ impl PageClient {
                 self.body_bytes_max
             );
             let error = ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("request smaller pages, or raise `body_bytes_max`");
+                .with_remedy("request smaller pages, or raise `body_bytes_max`");
             return Err(error.into());
         }
         // A service with no records still sends a JSON document, so an empty body means it was

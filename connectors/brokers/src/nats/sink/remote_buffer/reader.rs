@@ -52,7 +52,7 @@ impl NatsBufferLocation {
             let message =
                 "the subject depends on the message, so it cannot be used for a remote buffer";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("set a fixed `subject`, such as `hermod.buffer`")
+                .with_remedy("set a fixed `subject`, such as `hermod.buffer`")
         })?;
         // Workflow IDs contain neither `=` nor any character that is invalid in a subject.
         let workflow_token = name.workflow.replace('.', "=");

@@ -51,7 +51,7 @@ impl RabbitmqReadBack {
         if !route.is_queue {
             let message = "messages published to an exchange cannot be read back";
             return Err(ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("set `queue_name` to a queue and remove `exchange`"));
+                .with_remedy("set `queue_name` to a queue and remove `exchange`"));
         }
         Ok(Self {
             access: options.access.clone(),
@@ -86,7 +86,7 @@ impl RabbitmqReadBack {
                     consume_options.queue
                 );
                 return Err(ConnectorError::new(ErrorKind::Invalid, message)
-                    .with_mend("stop its other consumers, or use a classic queue"));
+                    .with_remedy("stop its other consumers, or use a classic queue"));
             };
             found.put(delivery);
         }

@@ -25,7 +25,7 @@ pub(crate) async fn check_queue_source(
     if properties.kind == Some(AmqpQueueKind::Stream) {
         let text = format!("`{name}` is a stream, not a queue");
         let finding = PreflightFinding::new(FindingSeverity::Fault, text);
-        findings.push(finding.with_mend("use a source of type `rabbitmq`"));
+        findings.push(finding.with_remedy("use a source of type `rabbitmq`"));
     }
     if found.consumer_count() > 0 && !config.shared {
         let text = format!(
@@ -33,11 +33,9 @@ pub(crate) async fn check_queue_source(
             found.consumer_count()
         );
         let finding = PreflightFinding::new(FindingSeverity::Warning, text);
-        findings.push(
-            finding.with_mend(
-                "stop the other consumers, or set `shared`, which does not preserve order",
-            ),
-        );
+        findings.push(finding.with_remedy(
+            "stop the other consumers, or set `shared`, which does not preserve order",
+        ));
     }
     if properties.kind == Some(AmqpQueueKind::Quorum) && properties.is_plain {
         let text = format!(
@@ -46,7 +44,7 @@ pub(crate) async fn check_queue_source(
              overrides the limit"
         );
         let finding = PreflightFinding::new(FindingSeverity::Warning, text);
-        findings.push(finding.with_mend(format!(
+        findings.push(finding.with_remedy(format!(
             "rabbitmqctl set_policy keep '^{name}$' '{{\"delivery-limit\": -1}}' --apply-to quorum_queues"
         )));
     }

@@ -305,7 +305,7 @@ async fn wait_until_sole_consumer(
         "queue `{queue}` still has other consumers ({others}), possibly from a connection that Hermod lost"
     );
     Err(ConnectorError::new(ErrorKind::Unavailable, message)
-        .with_mend("stop the other consumer, or set `shared` if message order does not matter"))
+        .with_remedy("stop the other consumer, or set `shared` if message order does not matter"))
 }
 
 /// Returns an ID that distinguishes this session from earlier ones.

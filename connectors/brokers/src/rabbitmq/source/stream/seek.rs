@@ -235,7 +235,7 @@ impl RabbitmqStreamSeeker<'_> {
         match self.config.on_loss {
             RabbitmqLossPolicy::Stop => {
                 let hint = "set `on_loss` to `continue` to resume with the remaining messages";
-                Err(ConnectorError::gap(lost).with_mend(hint))
+                Err(ConnectorError::gap(lost).with_remedy(hint))
             }
             RabbitmqLossPolicy::Continue => {
                 tracing::warn!("{lost}");

@@ -35,16 +35,18 @@ impl BinlogStreamError {
                 ConnectorError::new(ErrorKind::Unavailable, message)
             }
             Self::Decode(BinlogParseError::MissingColumnNames(_)) => {
-                ConnectorError::new(ErrorKind::Corrupt, message)
-                    .with_mend("SET GLOBAL binlog_row_metadata = 'FULL', then take a new snapshot")
+                ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
+                    "SET GLOBAL binlog_row_metadata = 'FULL', then take a new snapshot",
+                )
             }
             Self::StatementBased => ConnectorError::gap(message)
-                .with_mend("SET GLOBAL binlog_format = 'ROW', then take a new snapshot"),
+                .with_remedy("SET GLOBAL binlog_format = 'ROW', then take a new snapshot"),
             Self::PartialRow(_) => ConnectorError::gap(message)
-                .with_mend("SET GLOBAL binlog_row_image = 'FULL', then take a new snapshot"),
+                .with_remedy("SET GLOBAL binlog_row_image = 'FULL', then take a new snapshot"),
             Self::UnknownEvent(kind::PARTIAL_UPDATE) => {
-                ConnectorError::new(ErrorKind::Corrupt, message)
-                    .with_mend("SET GLOBAL binlog_row_value_options = '', then take a new snapshot")
+                ConnectorError::new(ErrorKind::Corrupt, message).with_remedy(
+                    "SET GLOBAL binlog_row_value_options = '', then take a new snapshot",
+                )
             }
             Self::Incident | Self::FileReplaced | Self::RolledBack => ConnectorError::gap(message),
             Self::Decode(_) | Self::UnknownEvent(_) | Self::MissingTableMap => {
