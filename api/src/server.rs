@@ -92,7 +92,7 @@ impl<N: Node> Server<N> {
         node: Arc<N>,
         api: Option<RestApi>,
     ) -> Result<Self, BindError> {
-        Self::with_entrances(options, limits, ListenerOptions::default(), node, api).await
+        Self::with_listeners(options, limits, ListenerOptions::default(), node, api).await
     }
 
     /// Binds all configured addresses.

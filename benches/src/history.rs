@@ -69,12 +69,12 @@ async fn simulate(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
         for sample in &mut samples {
             advance_sample(sample, now_ms, step);
         }
-        recorder.look(now_ms, &samples, &[], (1 << 39, 1 << 40));
-        store.keep(now_ms, &recorder.news()).await?;
+        recorder.observe(now_ms, &samples, &[], (1 << 39, 1 << 40));
+        store.store(now_ms, &recorder.take_updates()).await?;
         if now_ms - compacted_ms >= 60_000 {
             compacted_ms = now_ms;
-            store.coarsen().await?;
-            store.forget(now_ms).await?;
+            store.downsample().await?;
+            store.expire(now_ms).await?;
         }
         now_ms += step;
     }

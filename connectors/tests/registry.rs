@@ -339,6 +339,7 @@ fn i10_invalid_addresses_are_not_quoted() {
         "nats://:hunter2@host",
         "joe:hunter2@host:9092",
     ];
+    let mut findings = Vec::new();
     for entry in entries() {
         // A secret may contain credentials.
         let is_plain = |property: &Value| property["writeOnly"] != true;
@@ -355,9 +356,13 @@ fn i10_invalid_addresses_are_not_quoted() {
                     _ => json!(address),
                 };
                 let case = format!("{}: {key}: {address}", entry.name);
-                let problems = (entry.configure)(&config).expect_err(&case).to_string();
-                assert!(!problems.contains("hunter2"), "{case}: {problems}");
+                match (entry.configure)(&config).map_err(|problems| problems.to_string()) {
+                    Err(problems) if !problems.contains("hunter2") => {}
+                    Err(problems) => findings.push(format!("{case}: {problems}")),
+                    Ok(_) => findings.push(format!("{case}: accepted")),
+                }
             }
         }
     }
+    assert!(findings.is_empty(), "{}", findings.join("\n"));
 }

@@ -198,7 +198,7 @@ impl DeadLetterQueue {
 
     /// Marks the workflow as owned by another node. Replays then go into a separate orphaned buffer
     /// that must be drained on this node
-    /// ([`Engine::drain_stranded`](crate::Engine::drain_stranded)).
+    /// ([`Engine::drain_orphaned`](crate::Engine::drain_orphaned)).
     #[must_use]
     pub fn elsewhere(self) -> Self {
         Self {

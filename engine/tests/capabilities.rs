@@ -283,7 +283,8 @@ async fn transaction_is_written_in_one_batch() {
 async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let deferred = SinkCapabilities::new().confirming_later(UnflushedLimits::new(1 << 20, 200));
+    let deferred =
+        SinkCapabilities::new().with_deferred_confirmation(UnflushedLimits::new(1 << 20, 200));
     let sink = MemorySink::new().with_terms(deferred);
     let source = ScriptedSource::new([source_batch(numbered_messages(5), position_at(5))]);
     let workflow = engine(Some(&log))
@@ -325,7 +326,8 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
 async fn i3_partially_accepted_batch_is_redelivered_when_sink_loses_it() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let deferred = SinkCapabilities::new().confirming_later(UnflushedLimits::new(1 << 20, 50));
+    let deferred =
+        SinkCapabilities::new().with_deferred_confirmation(UnflushedLimits::new(1 << 20, 50));
     let sink = MemorySink::new().with_terms(deferred);
     let (state, mut fails) = (sink.state.clone(), true);
     sink.set_responder(move |message| {
@@ -357,7 +359,8 @@ async fn i3_partially_accepted_batch_is_redelivered_when_sink_loses_it() {
 async fn i3_failed_final_flush_redelivers_before_completion() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let deferred = SinkCapabilities::new().confirming_later(UnflushedLimits::new(1 << 20, 60_000));
+    let deferred =
+        SinkCapabilities::new().with_deferred_confirmation(UnflushedLimits::new(1 << 20, 60_000));
     let sink = MemorySink::new().with_terms(deferred);
     sink.state.flush_fails.store(true, Ordering::SeqCst);
     let source = MemorySource::new(numbered_messages(2)).finite();
@@ -466,7 +469,7 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
     assert_eq!(sink.ids(), ["0"]);
     ignores.drain(Duration::from_secs(5)).await;
 
-    let follows = SinkCapabilities::new().understanding(&[TableEventKind::Truncate]);
+    let follows = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
     let (source, sink) = (script(), MemorySink::new().with_terms(follows));
     let mut plan = scripted_plan(&source, &sink);
     plan.id = "follows".into();
@@ -591,14 +594,14 @@ async fn running_source_accepts_commands_and_reports_status() {
     plan.buffer = crate::kit::RING;
     let workflow = engine(None).start(plan).await.unwrap();
     let command = SourceCommand::snapshot(vec!["public.orders".into()]);
-    workflow.ask_source(command.clone()).await.unwrap();
+    workflow.command_source(command.clone()).await.unwrap();
     assert_eq!(source.commands.lock().unwrap().first(), Some(&command));
     wait_until("it is shown", || {
         workflow.source_report().gauges == [SourceGauge::new("asked", 1.0)]
     })
     .await;
     workflow.drain(Duration::from_secs(5)).await;
-    let error = workflow.ask_source(command).await.unwrap_err();
+    let error = workflow.command_source(command).await.unwrap_err();
     assert_eq!(error.to_string(), "the source is not running");
 }
 
@@ -608,7 +611,7 @@ async fn push_source_rejects_commands() {
     plan.source = crate::kit::push_source();
     plan.buffer = crate::kit::RING;
     let workflow = engine(None).start(plan).await.unwrap();
-    let request = workflow.ask_source(SourceCommand::snapshot(Vec::new()));
+    let request = workflow.command_source(SourceCommand::snapshot(Vec::new()));
     let error = request.await.unwrap_err();
     assert_eq!(error.to_string(), "the source is not running");
 }

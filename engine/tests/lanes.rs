@@ -26,7 +26,7 @@ const MAX_LEAD: usize = 16_384 + 4096;
 /// Returns a sink that supports parallel writers and reports an outcome per message.
 fn sink() -> MemorySink {
     MemorySink::new()
-        .with_terms(SinkCapabilities::new().in_lanes())
+        .with_terms(SinkCapabilities::new().with_parallel_lanes())
         .with_spec(|spec| spec.partial = true)
 }
 
@@ -210,8 +210,8 @@ async fn i4_table_event_is_barrier_across_all_lanes() {
         .map(|message| message.id.to_string())
         .collect();
     let source = MemorySource::new(messages).finite();
-    let terms = SinkCapabilities::new().understanding(&[TableEventKind::Truncate]);
-    let sink = sink().with_terms(terms.in_lanes());
+    let terms = SinkCapabilities::new().supporting(&[TableEventKind::Truncate]);
+    let sink = sink().with_terms(terms.with_parallel_lanes());
     sink.set_responder(move |_| match rng.random_range(0..10) {
         0 => WriteAction::Retry,
         _ => WriteAction::Write,

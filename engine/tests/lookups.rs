@@ -42,7 +42,7 @@ impl Lookup for DoublingLookup {
         }
         if self.0.is_misconfigured.load(SeqCst) {
             let error = ConnectorError::new(ErrorKind::Auth, "no such table: doubles");
-            return Err(error.with_mend("correct `table`"));
+            return Err(error.with_remedy("correct `table`"));
         }
         let fact = |key: &Vec<Value>| match key[0].as_i64() {
             Some(number) if number < 1_000_000 => LookupResult::Found(json!({"n": 2 * number})),
@@ -76,7 +76,7 @@ impl SourceFactory for DoublingLookup {
 /// Builds a plan that doubles a number twice, so the second lookup depends on the result of the
 /// first.
 fn chained_lookup_plan(doubles: &DoublingLookup, sink: &MemorySink) -> WorkflowPlan {
-    let requested = SinkPlan::asked("doubles", "memory", Arc::new(doubles.clone()));
+    let requested = SinkPlan::for_lookup("doubles", "memory", Arc::new(doubles.clone()));
     let mut plan = plan("w", push_source(), vec![sink_plan("out", sink)]);
     plan.sinks.push(requested);
     plan.acknowledge = AcknowledgmentLevel::Durable;

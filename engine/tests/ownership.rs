@@ -238,14 +238,14 @@ async fn i1_fenced_durable_buffer_is_orphaned_and_drained_alongside_new_one() {
     let orphaned: Vec<_> = engine
         .backlogs()
         .into_iter()
-        .filter(hermod_engine::BufferBacklog::is_set_aside)
+        .filter(hermod_engine::BufferBacklog::is_orphaned)
         .collect();
     assert_eq!(orphaned.len(), 1);
     assert_eq!((orphaned[0].messages(), orphaned[0].epoch), (30, 100));
     assert_eq!(orphaned[0].workflow, "w");
 
     let drain = engine
-        .drain_stranded(plan, &orphaned[0].scope, 400)
+        .drain_orphaned(plan, &orphaned[0].scope, 400)
         .await
         .unwrap();
     assert_eq!(drain.ended().await, WorkflowOutcome::Completed);
@@ -253,7 +253,7 @@ async fn i1_fenced_durable_buffer_is_orphaned_and_drained_alongside_new_one() {
     drained.truncate(30);
     assert_eq!(drained, (0..30).map(|n| n.to_string()).collect::<Vec<_>>());
     assert_eq!(workflow.status().state, WorkflowRunState::Running);
-    engine.discard_stranded(&orphaned[0].scope).await.unwrap();
+    engine.discard_orphaned(&orphaned[0].scope).await.unwrap();
     assert_eq!(engine.backlogs().len(), 1, "only the buffer in use is left");
     assert_eq!(engine.workflows().len(), 1, "a drain is no workflow");
 }
@@ -263,13 +263,13 @@ async fn former_owner_orphans_its_buffer() {
     let ((dir, log), store) = (temp_log(), MemoryCheckpointStore::default());
     leave_backlog(&log, &store, 3).await;
     let engine = engine(Some(&log));
-    let unchanged = engine.set_aside("w", "s1", 100).await.unwrap();
+    let unchanged = engine.retire_if_fenced("w", "s1", 100).await.unwrap();
     assert_eq!(
         unchanged,
         FencedBufferOutcome::Nothing,
         "nobody has overtaken it"
     );
-    let outcome = engine.set_aside("w", "s1", 150).await.unwrap();
+    let outcome = engine.retire_if_fenced("w", "s1", 150).await.unwrap();
     assert!(matches!(&outcome, FencedBufferOutcome::Stranded(backlog) if backlog.messages() == 3));
     drop(engine);
     log.close().unwrap();
@@ -279,10 +279,10 @@ async fn former_owner_orphans_its_buffer() {
     let engine = crate::kit::engine(Some(&log));
     let found = engine.backlogs();
     assert_eq!(found.len(), 1);
-    assert!(found[0].is_set_aside());
+    assert!(found[0].is_orphaned());
     let sink = MemorySink::new();
     let plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
-    let drain = engine.drain_stranded(plan, &found[0].scope, 160).await;
+    let drain = engine.drain_orphaned(plan, &found[0].scope, 160).await;
     assert_eq!(drain.unwrap().ended().await, WorkflowOutcome::Completed);
     assert_eq!(sink.count(), 3);
 }

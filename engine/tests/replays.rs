@@ -74,7 +74,7 @@ async fn failed_replay_records_its_predecessor_and_total_attempts() {
             };
             assert_eq!(again.replay_of, Some(previous));
             assert_eq!(again.first_ms(), first.time_ms);
-            assert_eq!(again.attempts_in_all(), attempts + 3);
+            assert_eq!(again.total_attempts(), attempts + 3);
             assert_eq!((again.attempts, &again.message), (3, &before.message));
         }
     }
@@ -163,14 +163,14 @@ async fn i3_replay_on_non_owner_node_is_drained_locally() {
     let orphaned = || {
         let found = engine.backlogs().into_iter();
         let found: Vec<_> = found
-            .filter(hermod_engine::BufferBacklog::is_set_aside)
+            .filter(hermod_engine::BufferBacklog::is_orphaned)
             .collect();
         assert_eq!(found.len(), 1, "one buffer holds them all");
         found[0].clone()
     };
     assert_eq!(orphaned().messages(), 3);
     let scope = orphaned().scope;
-    let drain = || engine.drain_stranded(plan.clone(), &scope, 500);
+    let drain = || engine.drain_orphaned(plan.clone(), &scope, 500);
     assert_eq!(
         drain().await.unwrap().ended().await,
         WorkflowOutcome::Completed
@@ -194,7 +194,7 @@ async fn i3_replay_on_non_owner_node_is_drained_locally() {
     dlq.replay_offline(&[4]).await.unwrap();
     let other = sink_plan("other", &sink);
     let without = super::kit::plan("w", push_source(), vec![other]);
-    let result = engine.drain_stranded(without, &orphaned().scope, 600).await;
+    let result = engine.drain_orphaned(without, &orphaned().scope, 600).await;
     assert!(matches!(
         result,
         Err(StartError::RemovedSink { backlog: 1, .. })
@@ -222,13 +222,13 @@ async fn i3_fenced_buffer_at_level_delivered_keeps_only_replays() {
     workflow.ended().await;
     engine.forget("w");
 
-    let orphaned = engine.set_aside("w", "s1", 200).await.unwrap();
+    let orphaned = engine.retire_if_fenced("w", "s1", 200).await.unwrap();
     let FencedBufferOutcome::Stranded(backlog) = orphaned else {
         panic!("{orphaned:?}");
     };
     sink.set_down(false);
     sink.set_responder(|_| WriteAction::Write);
-    let drain = engine.drain_stranded(plan, &backlog.scope, 300).await;
+    let drain = engine.drain_orphaned(plan, &backlog.scope, 300).await;
     assert_eq!(drain.unwrap().ended().await, WorkflowOutcome::Completed);
     assert_eq!(sink.ids(), ["0"], "the source has all else");
 }

@@ -238,7 +238,7 @@ impl PlatformNode {
             taps: Arc::default(),
         });
         self.register_peer_handlers(&handler);
-        let has_ui = frontend.ui.is_there();
+        let has_ui = frontend.ui.is_built();
         let endpoints = self.listen(config, handler.clone(), frontend).await?;
         self.spawn_lease_tasks();
         let stop = self.tasks.cancelled().clone();

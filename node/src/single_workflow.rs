@@ -154,7 +154,7 @@ async fn bind(
     limits.idle_timeout = config.idle_timeout;
     let listeners = node::listener_options(config)?;
     let tls = listeners.tls.clone();
-    let server = Server::with_entrances(options, limits, listeners, view.clone(), None).await;
+    let server = Server::with_listeners(options, limits, listeners, view.clone(), None).await;
     let server = server.map_err(node::bind_error)?;
     let endpoints = NodeEndpoints::from_server(&server, config, tls.as_ref());
     Ok((server, endpoints))

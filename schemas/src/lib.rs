@@ -13,7 +13,7 @@
 //!
 //! let text = r#"{"type": "record", "name": "Order", "fields": [{"name": "total", "type": "double"}]}"#;
 //! let schema = Schema::compile(&SchemaDefinition::new(SchemaKind::Avro, text))?;
-//! let violation = schema.misfit(&serde_json::json!({"total": "much"})).unwrap();
+//! let violation = schema.find_violation(&serde_json::json!({"total": "much"})).unwrap();
 //! assert_eq!(violation.to_string(), "`/total` must be a number, but is a string");
 //! # Ok::<(), hermod_schemas::InvalidSchemaError>(())
 //! ```

@@ -321,6 +321,10 @@ fn report_error(
             let name = property.as_str().unwrap_or_default();
             problems.add(pointer, format!("`{name}` is missing"));
         }
+        // I10: a malformed URL may contain a password, so the message does not quote it.
+        ValidationErrorKind::Format { format } if format == "uri" => {
+            problems.add(pointer, "is not a valid URL");
+        }
         _ if let Some(problem) = pairs_error(part, value, &pointer) => {
             problems.add(pointer, problem);
         }

@@ -9,12 +9,10 @@ use crate::{
 
 #[doc(hidden)]
 impl Alert {
-    #[deprecated(note = "NEW=is_firing")]
     pub fn lasts(&self) -> bool {
         self.is_firing()
     }
 
-    #[deprecated(note = "NEW=is_workflow_alert")]
     pub fn is_of_workflow(&self) -> bool {
         self.is_workflow_alert()
     }
@@ -22,7 +20,6 @@ impl Alert {
 
 #[doc(hidden)]
 impl AlertEvaluator {
-    #[deprecated(note = "NEW=update")]
     pub fn look(
         &mut self,
         alerts: &BTreeMap<String, Alert>,
@@ -35,7 +32,6 @@ impl AlertEvaluator {
 
 #[doc(hidden)]
 impl AlertNotification {
-    #[deprecated(note = "NEW=record_attempt")]
     pub fn tried(
         &mut self,
         channel: NotificationChannel,

@@ -97,7 +97,7 @@ pub async fn create_first_administrator(
         registry.store().now_ms(),
     );
     let audit = AuditAction::of_node("platform.setup");
-    registry.make_first_administrator(&user, &audit).await?;
+    registry.create_first_administrator(&user, &audit).await?;
     Ok(())
 }
 

@@ -9,7 +9,6 @@ use crate::{
 
 #[doc(hidden)]
 impl Tls {
-    #[deprecated(note = "NEW=expires_at")]
     pub fn ends(&self) -> u64 {
         self.expires_at()
     }
@@ -17,12 +16,10 @@ impl Tls {
 
 #[doc(hidden)]
 impl ClusterOverview {
-    #[deprecated(note = "NEW=sees_majority")]
     pub fn hears_majority(&self) -> bool {
         self.sees_majority()
     }
 
-    #[deprecated(note = "NEW=fault_tolerance")]
     pub fn outlook(&self) -> String {
         self.fault_tolerance()
     }
@@ -30,7 +27,6 @@ impl ClusterOverview {
 
 #[doc(hidden)]
 impl DiscoveredDataset {
-    #[deprecated(note = "NEW=has_name")]
     pub fn is_called(&self, name: &str) -> bool {
         self.has_name(name)
     }
@@ -38,7 +34,6 @@ impl DiscoveredDataset {
 
 #[doc(hidden)]
 impl MessageView {
-    #[deprecated(note = "NEW=contains")]
     pub fn holds(&self, text: &str) -> bool {
         self.contains(text)
     }
@@ -46,7 +41,6 @@ impl MessageView {
 
 #[doc(hidden)]
 impl<N: Node> Server<N> {
-    #[deprecated(note = "NEW=with_listeners")]
     pub async fn with_entrances(
         options: Options,
         limits: ServerLimits,
@@ -60,7 +54,6 @@ impl<N: Node> Server<N> {
 
 #[doc(hidden)]
 impl Ui {
-    #[deprecated(note = "NEW=is_built")]
     pub fn is_there(&self) -> bool {
         self.is_built()
     }

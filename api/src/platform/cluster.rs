@@ -37,7 +37,7 @@ impl ClusterOverview {
     /// Returns whether the store is a Raft group that rejects writes because too few voters are
     /// reachable.
     pub fn is_quorum_lost(&self) -> bool {
-        self.term.is_some() && !self.writable && !self.hears_majority()
+        self.term.is_some() && !self.writable && !self.sees_majority()
     }
 
     /// Describes the cluster's fault tolerance, or its loss of quorum.

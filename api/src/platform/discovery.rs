@@ -66,7 +66,7 @@ impl DiscoveryResponse {
     #[must_use]
     pub fn brief(mut self, named: Option<&str>) -> Self {
         if let Some(named) = named {
-            self.datasets.retain(|dataset| dataset.is_called(named));
+            self.datasets.retain(|dataset| dataset.has_name(named));
         } else {
             for dataset in &mut self.datasets {
                 dataset.columns.clear();

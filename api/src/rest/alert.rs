@@ -61,7 +61,7 @@ pub(crate) async fn list(
     let mut data: Vec<Alert> = load_all(&shared, ALERT_KEY_PREFIX).await?;
     data.sort_by_key(|alert| {
         (
-            !alert.lasts(),
+            !alert.is_firing(),
             std::cmp::Reverse(alert.solved_ms.unwrap_or(alert.since_ms)),
         )
     });

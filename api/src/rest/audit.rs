@@ -55,6 +55,9 @@ pub(crate) async fn trim(
 ) -> Result<ApiResponse, HttpProblem> {
     let request: TrimAuditRequest = call.body()?;
     let audit = call.audit("audit.trim");
-    let first = shared.registry.trim_journal(request.first, &audit).await?;
+    let first = shared
+        .registry
+        .trim_audit_log(request.first, &audit)
+        .await?;
     Ok(ApiResponse::json(&TrimAuditResponse { first }))
 }

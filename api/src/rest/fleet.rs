@@ -153,7 +153,7 @@ pub(crate) async fn cluster(
 ) -> Result<ApiResponse, HttpProblem> {
     let cluster = shared.platform.cluster.overview().await?;
     Ok(ApiResponse::json(&ClusterView {
-        outlook: Some(cluster.outlook()),
+        outlook: Some(cluster.fault_tolerance()),
         advice: cluster.advice(),
         quorum_lost: Some(cluster.is_quorum_lost()),
         cluster,

@@ -168,11 +168,11 @@ fn event_from_entry(entry: &AuditEntry) -> HistoryEvent {
     };
     let event = HistoryEvent::at(entry.at_ms, event_kind).by(&draft.user);
     match event_kind {
-        HistoryEventKind::ConnectionChanged => event.part(id).because(kind),
+        HistoryEventKind::ConnectionChanged => event.part(id).with_reason(kind),
         HistoryEventKind::Administered if kind != "workflow" => {
-            event.part(id).because(&*draft.action)
+            event.part(id).with_reason(&*draft.action)
         }
-        HistoryEventKind::Administered => event.of(id).because(&*draft.action),
+        HistoryEventKind::Administered => event.of(id).with_reason(&*draft.action),
         _ => {
             let details: Map<String, Value> =
                 serde_json::from_slice(&draft.document).unwrap_or_default();
@@ -199,7 +199,7 @@ async fn alerts(
     let matching = alerts.filter(|alert| {
         let overlaps =
             alert.since_ms < until_ms && alert.solved_ms.is_none_or(|solved| solved >= from_ms);
-        overlaps && workflow.is_none_or(|id| !alert.is_of_workflow() || alert.subject == id)
+        overlaps && workflow.is_none_or(|id| !alert.is_workflow_alert() || alert.subject == id)
     });
     Ok(matching.collect())
 }
@@ -228,10 +228,10 @@ fn is_covered_by_event(alert: &Alert, events: &[HistoryEvent]) -> bool {
 }
 
 fn event_from_alert(alert: &Alert) -> HistoryEvent {
-    let mut event =
-        HistoryEvent::since(alert.since_ms, HistoryEventKind::Alert).because(alert.text.as_str());
+    let mut event = HistoryEvent::since(alert.since_ms, HistoryEventKind::Alert)
+        .with_reason(alert.text.as_str());
     event.until_ms = alert.solved_ms;
-    if alert.is_of_workflow() {
+    if alert.is_workflow_alert() {
         event.of(&alert.subject)
     } else {
         event.node.clone_from(&alert.subject);

@@ -76,7 +76,7 @@ pub(crate) async fn setup(
     let audit = call.audit("platform.setup");
     shared
         .registry
-        .make_first_administrator(&user, &audit)
+        .create_first_administrator(&user, &audit)
         .await?;
     shared.login_limiter.succeeded(call.address, SETUP_NAME);
     respond_with_session(

@@ -331,7 +331,7 @@ async fn ensure_worker_available(shared: &ApiContext) -> Result<(), HttpProblem>
     }
     let now_ms = shared.registry.store().now_ms();
     let workers = shared.registry.workers().await?;
-    let is_available = |worker: &WorkerRecord| worker.takes_workflows(now_ms, WORKER_TTL_MS);
+    let is_available = |worker: &WorkerRecord| worker.accepts_workflows(now_ms, WORKER_TTL_MS);
     if workers.iter().any(|(_, worker)| is_available(worker)) {
         return Ok(());
     }

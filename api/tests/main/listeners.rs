@@ -14,7 +14,7 @@ const ANY_PORT: &str = "127.0.0.1:0";
 
 async fn bind(listeners: ListenerOptions) -> Result<Server<MockNode>, BindError> {
     let node = mock_node([("orders", MockIntake::new())]).into();
-    Server::with_entrances(options(), ServerLimits::default(), listeners, node, None).await
+    Server::with_listeners(options(), ServerLimits::default(), listeners, node, None).await
 }
 
 fn with_socket(path: &Path) -> ListenerOptions {

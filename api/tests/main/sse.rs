@@ -51,7 +51,7 @@ impl StreamPublisher {
             position: None,
         };
         let event = BroadcastEvent::new(EventId::new("n1/1", &record), format!("data: {text}\n\n"));
-        self.broadcast.tell(&token, vec![event]).unwrap();
+        self.broadcast.publish(&token, vec![event]).unwrap();
     }
 }
 

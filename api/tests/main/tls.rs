@@ -21,7 +21,7 @@ async fn run(node: MockNode, tls: Tls) -> RunningServer {
     let mut listeners = ListenerOptions::default();
     listeners.tls = Some(tls);
     let limits = ServerLimits::default();
-    let server = Server::with_entrances(options(), limits, listeners, node.into(), None);
+    let server = Server::with_listeners(options(), limits, listeners, node.into(), None);
     serve(server.await.unwrap())
 }
 
@@ -106,7 +106,7 @@ async fn mutual_tls_requires_certificate_from_configured_ca() {
     listeners.probes = Some("127.0.0.1:0".parse().unwrap());
     let limits = ServerLimits::default();
     let node = mock_node([]).into();
-    let server = Server::with_entrances(options(), limits, listeners, node, None);
+    let server = Server::with_listeners(options(), limits, listeners, node, None);
     let server = server.await.unwrap();
     let probes = server.probes_address();
     let server = serve(server);

@@ -42,7 +42,7 @@ pub(super) fn run(
 
 /// Returns the plan for the lookup source.
 pub(super) fn lookup_plan() -> SinkPlan {
-    SinkPlan::asked("rates", "bench", Arc::new(StaticRateLookup))
+    SinkPlan::for_lookup("rates", "bench", Arc::new(StaticRateLookup))
 }
 
 struct StaticRateLookup;

@@ -410,7 +410,7 @@ async fn binary_source_columns_are_written_as_bytes() {
     let outcomes = write(&mut sink, &batch(1, all)).await;
     assert_eq!(outcome_codes(&outcomes), "wwwwx");
     let reason = format!("{:?}", outcomes[4]);
-    assert!(reason.contains("`raw` is not valid base64"), "{reason}");
+    assert!(reason.contains("`raw` is not base64"), "{reason}");
     let rows = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));
     let expected = [
         r#"\x00ff|\xdeadbeef|{"\\x01",NULL}|3q2+7w==|\x41513d3d"#,

@@ -296,10 +296,10 @@ async fn rejects_corrupt_position_naming_column_and_value() {
         Some(Position::encode(1, &position))
     };
     for (n, k, part) in [
-        ("1", "abzz", "`k` = `abzz`"),
-        ("1", "abc", "`k` = `abc`"),
-        ("1", "+f", "`k` = `+f`"),
-        ("one", "ab", "`n` = `one`"),
+        ("1", "abzz", "`k` is `abzz`"),
+        ("1", "abc", "`k` is `abc`"),
+        ("1", "+f", "`k` is `+f`"),
+        ("one", "ab", "`n` is `one`"),
     ] {
         let error = super::try_open(&config, position_after(n, k))
             .await

@@ -13,7 +13,6 @@ use crate::{
 
 #[doc(hidden)]
 impl BufferBacklog {
-    #[deprecated(note = "NEW=is_orphaned")]
     pub fn is_set_aside(&self) -> bool {
         self.is_orphaned()
     }
@@ -21,12 +20,10 @@ impl BufferBacklog {
 
 #[doc(hidden)]
 impl DeadLetter {
-    #[deprecated(note = "NEW=total_attempts")]
     pub fn attempts_in_all(&self) -> u32 {
         self.total_attempts()
     }
 
-    #[deprecated(note = "NEW=contains")]
     pub fn holds(&self, text: &str) -> bool {
         self.contains(text)
     }
@@ -34,7 +31,6 @@ impl DeadLetter {
 
 #[doc(hidden)]
 impl DeadLetterQueue {
-    #[deprecated(note = "NEW=replay_offline_with_payloads")]
     pub async fn replay_offline_saying(
         &self,
         overrides: &[(u64, Option<Bytes>)],
@@ -45,17 +41,14 @@ impl DeadLetterQueue {
 
 #[doc(hidden)]
 impl Workflow {
-    #[deprecated(note = "NEW=retry_sink")]
     pub fn try_sink(&self, sink: &str) -> bool {
         self.retry_sink(sink)
     }
 
-    #[deprecated(note = "NEW=command_source")]
     pub async fn ask_source(&self, command: SourceCommand) -> Result<(), ConnectorError> {
         self.command_source(command).await
     }
 
-    #[deprecated(note = "NEW=replay_with_payloads")]
     pub async fn replay_saying(
         &self,
         overrides: &[(u64, Option<Bytes>)],
@@ -63,7 +56,6 @@ impl Workflow {
         self.replay_with_payloads(overrides).await
     }
 
-    #[deprecated(note = "NEW=resend")]
     pub async fn send_again(
         &self,
         log: &Log,
@@ -76,7 +68,6 @@ impl Workflow {
 
 #[doc(hidden)]
 impl Engine {
-    #[deprecated(note = "NEW=drain_orphaned")]
     pub async fn drain_stranded(
         &self,
         plan: WorkflowPlan,
@@ -86,7 +77,6 @@ impl Engine {
         self.drain_orphaned(plan, scope, epoch).await
     }
 
-    #[deprecated(note = "NEW=retire_if_fenced")]
     pub async fn set_aside(
         &self,
         workflow: &str,
@@ -96,7 +86,6 @@ impl Engine {
         self.retire_if_fenced(workflow, store, since).await
     }
 
-    #[deprecated(note = "NEW=discard_orphaned")]
     pub async fn discard_stranded(&self, scope: &str) -> Result<(), StartError> {
         self.discard_orphaned(scope).await
     }
@@ -104,7 +93,6 @@ impl Engine {
 
 #[doc(hidden)]
 impl SinkPlan {
-    #[deprecated(note = "NEW=for_lookup")]
     pub fn asked(id: impl Into<Text>, kind: &'static str, source: Arc<dyn SourceFactory>) -> Self {
         Self::for_lookup(id, kind, source)
     }

@@ -265,7 +265,7 @@ impl Engine {
     /// may have been added since the drain.
     ///
     /// # Errors
-    /// See [`Engine::discard_stranded`].
+    /// See [`Engine::discard_orphaned`].
     pub async fn discard_drained(&self, scope: &str) -> Result<bool, StartError> {
         let Some(log) = self.log() else {
             return Ok(true);

@@ -215,7 +215,7 @@ impl SinkFactory for FaultyTarget {
     fn terms(&self) -> SinkCapabilities {
         let terms = SinkCapabilities::new();
         if self.0.behavior.lanes > 1 {
-            terms.in_lanes()
+            terms.with_parallel_lanes()
         } else {
             terms
         }

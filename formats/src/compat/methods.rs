@@ -14,7 +14,6 @@ use crate::records::{
 
 #[doc(hidden)]
 impl CsvColumns {
-    #[deprecated(note = "NEW=from_header")]
     pub fn of_header(
         record: &[u8],
         open_quote: Option<usize>,
@@ -24,7 +23,6 @@ impl CsvColumns {
         Self::from_header(record, open_quote, detected, guarded)
     }
 
-    #[deprecated(note = "NEW=configured")]
     pub fn told(options: &RecordOptions) -> Self {
         Self::configured(options)
     }
@@ -32,12 +30,10 @@ impl CsvColumns {
 
 #[doc(hidden)]
 impl DetectedFormat {
-    #[deprecated(note = "NEW=starts_as_json")]
     pub fn begins_as_json(&self, sample: &InputSample) -> bool {
         self.starts_as_json(sample)
     }
 
-    #[deprecated(note = "NEW=with_overrides")]
     #[must_use]
     pub fn overruled(self, options: &RecordOptions) -> Self {
         self.with_overrides(options)
@@ -46,7 +42,6 @@ impl DetectedFormat {
 
 #[doc(hidden)]
 impl RecordParser {
-    #[deprecated(note = "NEW=skip_preamble")]
     pub fn pass_beginning(
         &mut self,
         text: impl PrefixReader,
@@ -58,7 +53,6 @@ impl RecordParser {
 
 #[doc(hidden)]
 impl RecordOptions {
-    #[deprecated(note = "NEW=unset")]
     pub fn nothing(format: RecordFormat) -> Self {
         Self::unset(format)
     }
@@ -66,7 +60,6 @@ impl RecordOptions {
 
 #[doc(hidden)]
 impl StreamDecompressor {
-    #[deprecated(note = "NEW=decompress_chunk")]
     pub fn unpack(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         self.decompress_chunk(compressed, text)
     }

@@ -7,7 +7,6 @@ use crate::{
 
 #[doc(hidden)]
 impl HistoryEvent {
-    #[deprecated(note = "NEW=with_reason")]
     #[must_use]
     pub fn because(self, text: impl Into<String>) -> Self {
         self.with_reason(text)
@@ -16,17 +15,14 @@ impl HistoryEvent {
 
 #[doc(hidden)]
 impl HistoryRecorder {
-    #[deprecated(note = "NEW=has_open_events")]
     pub fn waits_for_an_end(&self) -> bool {
         self.has_open_events()
     }
 
-    #[deprecated(note = "NEW=record_event")]
     pub fn happened(&mut self, event: HistoryEvent) {
         self.record_event(event);
     }
 
-    #[deprecated(note = "NEW=observe")]
     pub fn look(
         &mut self,
         now_ms: u64,
@@ -37,12 +33,10 @@ impl HistoryRecorder {
         self.observe(now_ms, snapshots, failing, (free_bytes, total_bytes));
     }
 
-    #[deprecated(note = "NEW=take_updates")]
     pub fn news(&mut self) -> HistoryBatch {
         self.take_updates()
     }
 
-    #[deprecated(note = "NEW=restore_updates")]
     pub fn take_back(&mut self, batch: HistoryBatch) {
         self.restore_updates(batch);
     }
@@ -50,7 +44,6 @@ impl HistoryRecorder {
 
 #[doc(hidden)]
 impl MetricResolution {
-    #[deprecated(note = "NEW=retention_seconds")]
     pub const fn kept_seconds(self) -> u64 {
         self.retention_seconds()
     }
@@ -58,22 +51,18 @@ impl MetricResolution {
 
 #[doc(hidden)]
 impl HistoryStore {
-    #[deprecated(note = "NEW=store")]
     pub async fn keep(&self, now_ms: u64, batch: &HistoryBatch) -> Result<(), HistoryStoreError> {
         self.store(now_ms, batch).await
     }
 
-    #[deprecated(note = "NEW=downsample")]
     pub async fn coarsen(&self) -> Result<(), HistoryStoreError> {
         self.downsample().await
     }
 
-    #[deprecated(note = "NEW=expire")]
     pub async fn forget(&self, now_ms: u64) -> Result<(), HistoryStoreError> {
         self.expire(now_ms).await
     }
 
-    #[deprecated(note = "NEW=time_series")]
     pub async fn course(
         &self,
         scope: &HistoryScope,

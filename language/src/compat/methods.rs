@@ -6,7 +6,6 @@ use crate::{Program, ProgramRunError};
 
 #[doc(hidden)]
 impl Program {
-    #[deprecated(note = "NEW=matches")]
     pub fn holds(&self, message: &mut Message) -> Result<bool, ProgramRunError> {
         self.matches(message)
     }

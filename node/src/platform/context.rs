@@ -144,7 +144,7 @@ impl PlatformContext {
         let Some(key) = self.key.get() else {
             return Err("this node does not have the store encryption key yet".to_owned());
         };
-        key.unseal_all(&mut document, &owner.to_string())
+        key.decrypt_all(&mut document, &owner.to_string())
             .map_err(|error| format!("a secret of {owner} {error}"))?;
         Ok(document)
     }

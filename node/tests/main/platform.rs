@@ -364,7 +364,7 @@ fn rejects_different_store_for_same_data_directory() {
     assert_eq!(output.status.code(), Some(2));
     let errors = text(&output.stderr);
     assert!(
-        errors.contains("HMD-0020") && errors.contains("an empty store"),
+        errors.contains("HMD-0020") && errors.contains("is missing or empty"),
         "{errors}"
     );
 }

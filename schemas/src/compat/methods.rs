@@ -6,12 +6,10 @@ use crate::{BreakingChange, Schema, SchemaViolation};
 
 #[doc(hidden)]
 impl Schema {
-    #[deprecated(note = "NEW=find_violation")]
     pub fn misfit(&self, document: &Value) -> Option<SchemaViolation> {
         self.find_violation(document)
     }
 
-    #[deprecated(note = "NEW=breaking_changes_from")]
     pub fn lost_from(&self, writer: &Self) -> Vec<BreakingChange> {
         self.breaking_changes_from(writer)
     }

@@ -7,7 +7,6 @@ use crate::{
 
 #[doc(hidden)]
 impl BroadcastPublisher {
-    #[deprecated(note = "NEW=publish")]
     pub fn tell(
         &self,
         token: &BatchToken,
@@ -19,19 +18,16 @@ impl BroadcastPublisher {
 
 #[doc(hidden)]
 impl SinkCapabilities {
-    #[deprecated(note = "NEW=supporting")]
     #[must_use]
     pub const fn understanding(self, events: &'static [TableEventKind]) -> Self {
         self.supporting(events)
     }
 
-    #[deprecated(note = "NEW=with_parallel_lanes")]
     #[must_use]
     pub const fn in_lanes(self) -> Self {
         self.with_parallel_lanes()
     }
 
-    #[deprecated(note = "NEW=with_deferred_confirmation")]
     #[must_use]
     pub const fn confirming_later(self, limit: UnflushedLimits) -> Self {
         self.with_deferred_confirmation(limit)
@@ -40,7 +36,6 @@ impl SinkCapabilities {
 
 #[doc(hidden)]
 impl PreflightFinding {
-    #[deprecated(note = "NEW=with_remedy")]
     #[must_use]
     pub fn with_mend(self, remedy: impl Into<String>) -> Self {
         self.with_remedy(remedy)
@@ -49,13 +44,11 @@ impl PreflightFinding {
 
 #[doc(hidden)]
 impl ConnectorError {
-    #[deprecated(note = "NEW=with_remedy")]
     #[must_use]
     pub fn with_mend(self, remedy: impl Into<String>) -> Self {
         self.with_remedy(remedy)
     }
 
-    #[deprecated(note = "NEW=remedy")]
     pub fn mend(&self) -> Option<&str> {
         self.remedy()
     }
@@ -63,7 +56,6 @@ impl ConnectorError {
 
 #[doc(hidden)]
 impl FieldPath {
-    #[deprecated(note = "NEW=has_wildcard")]
     pub fn is_many(&self) -> bool {
         self.has_wildcard()
     }

@@ -12,7 +12,6 @@ use crate::{
 
 #[doc(hidden)]
 impl RpcConnectionPool {
-    #[deprecated(note = "NEW=with_dialer")]
     pub fn dialled_by(identity: &NodeTlsIdentity, dial: Arc<dyn PeerDialer>) -> Self {
         Self::with_dialer(identity, dial)
     }
@@ -20,12 +19,10 @@ impl RpcConnectionPool {
 
 #[doc(hidden)]
 impl StoreKey {
-    #[deprecated(note = "NEW=encrypt")]
     pub fn seal(&self, context: &str, plaintext: &[u8]) -> Result<String, EncryptionError> {
         self.encrypt(context, plaintext)
     }
 
-    #[deprecated(note = "NEW=encrypt_at")]
     pub fn seal_at<P: AsRef<str>>(
         &self,
         document: &mut Value,
@@ -35,7 +32,6 @@ impl StoreKey {
         self.encrypt_at(document, pointers, context)
     }
 
-    #[deprecated(note = "NEW=decrypt_all")]
     pub fn unseal_all(
         &self,
         document: &mut Value,
@@ -47,7 +43,6 @@ impl StoreKey {
 
 #[doc(hidden)]
 impl StoreError {
-    #[deprecated(note = "NEW=with_source")]
     #[must_use]
     pub fn because(self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         self.with_source(source)
@@ -56,7 +51,6 @@ impl StoreError {
 
 #[doc(hidden)]
 impl RaftStore {
-    #[deprecated(note = "NEW=bootstrap")]
     pub async fn found(
         to: &Path,
         (name, node): (&str, Option<u64>),
@@ -68,7 +62,6 @@ impl RaftStore {
 
 #[doc(hidden)]
 impl MetadataRegistry {
-    #[deprecated(note = "NEW=trim_audit_log")]
     pub async fn trim_journal(
         &self,
         first: u64,
@@ -77,7 +70,6 @@ impl MetadataRegistry {
         self.trim_audit_log(first, audit).await
     }
 
-    #[deprecated(note = "NEW=create_first_administrator")]
     pub async fn make_first_administrator(
         &self,
         user: &User,
@@ -89,7 +81,6 @@ impl MetadataRegistry {
 
 #[doc(hidden)]
 impl User {
-    #[deprecated(note = "NEW=is_active_administrator")]
     pub fn administers(&self) -> bool {
         self.is_active_administrator()
     }
@@ -97,7 +88,6 @@ impl User {
 
 #[doc(hidden)]
 impl WorkerRecord {
-    #[deprecated(note = "NEW=accepts_workflows")]
     pub fn takes_workflows(&self, now_ms: u64, ttl_ms: u64) -> bool {
         self.accepts_workflows(now_ms, ttl_ms)
     }

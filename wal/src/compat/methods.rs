@@ -7,7 +7,6 @@ use crate::{Log, LogCapacityFuture};
 #[cfg(feature = "sim")]
 #[doc(hidden)]
 impl SimDisk {
-    #[deprecated(note = "NEW=set_capacity")]
     pub fn set_room(&self, bytes: Option<u64>) {
         self.set_capacity(bytes);
     }
@@ -15,7 +14,6 @@ impl SimDisk {
 
 #[doc(hidden)]
 impl Log {
-    #[deprecated(note = "NEW=wait_for_capacity")]
     pub fn room(&self) -> LogCapacityFuture {
         self.wait_for_capacity()
     }

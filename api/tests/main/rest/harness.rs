@@ -105,7 +105,7 @@ impl TestApi {
         let api = RestApi::new(api, registry.clone(), platform.clone()).unwrap();
         let node = Arc::new(mock_node([]));
         let limits = ServerLimits::default();
-        let server = Server::with_entrances(options, limits, listeners, node, Some(api)).await;
+        let server = Server::with_listeners(options, limits, listeners, node, Some(api)).await;
         Self {
             server: serve(server.unwrap()),
             platform,
@@ -133,7 +133,7 @@ impl TestApi {
         };
         let first = self
             .registry
-            .make_first_administrator(&user, &audit())
+            .create_first_administrator(&user, &audit())
             .await;
         if first.is_err() {
             self.registry.add_user(&user, &audit()).await.unwrap();

@@ -4,7 +4,6 @@ use crate::source::PostgresCdcPosition;
 
 #[doc(hidden)]
 impl PostgresCdcPosition {
-    #[deprecated(note = "NEW=restart_snapshot")]
     #[must_use]
     pub fn begin_anew(self) -> Self {
         self.restart_snapshot()

@@ -40,7 +40,7 @@ pub struct PostgresCdcPosition {
     #[serde(default, skip_serializing_if = "is_blank")]
     pub waiting: Text,
     /// Whether to restart CDC with a new slot and a snapshot that replaces the data captured so
-    /// far. Only [`begin_anew`](Self::begin_anew) sets this.
+    /// far. Only [`restart_snapshot`](Self::restart_snapshot) sets this.
     #[serde(default, skip_serializing_if = "is_false")]
     pub anew: bool,
 }

@@ -67,7 +67,7 @@ impl PendingRecovery {
     pub(crate) fn save(&self, directory: &Path, key: &StoreKey) -> io::Result<()> {
         // I10: encrypted and authenticated with the store key, so write access to this file does
         // not grant administrator access.
-        let sealed = key.seal(FILE, &serde_json::to_vec(self)?);
+        let sealed = key.encrypt(FILE, &serde_json::to_vec(self)?);
         let sealed = sealed.map_err(io::Error::other)?;
         Self::remove(directory)?;
         let path = directory.join(FILE);

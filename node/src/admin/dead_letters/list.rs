@@ -64,7 +64,7 @@ pub(super) fn list(
                 .iter()
                 .filter(|letter| query.closed || letter.state == DeadLetterState::Open)
                 .filter(|letter| filter.matches(letter))
-                .filter(|letter| contains.is_none_or(|text| letter.holds(text)));
+                .filter(|letter| contains.is_none_or(|text| letter.contains(text)));
             for letter in selected {
                 page.total += 1;
                 if letter.seq >= query.from && page.data.len() < query.limit {

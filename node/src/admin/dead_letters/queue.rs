@@ -147,10 +147,10 @@ impl WorkflowDeadLetters {
                     self.letters.discard(&seqs).await
                 }
                 (DeadLetterChange::Replay, Some(workflow)) => {
-                    workflow.replay_saying(&entries).await
+                    workflow.replay_with_payloads(&entries).await
                 }
                 (DeadLetterChange::Replay, None) => {
-                    self.letters.replay_offline_saying(&entries).await
+                    self.letters.replay_offline_with_payloads(&entries).await
                 }
             };
             done += changed.map_err(|error| (done, error))?;

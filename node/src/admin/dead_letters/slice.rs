@@ -214,7 +214,7 @@ impl SliceJob<'_> {
     }
 
     fn matches_text(&self, letter: &DeadLetter) -> bool {
-        self.contains.is_none_or(|text| letter.holds(text))
+        self.contains.is_none_or(|text| letter.contains(text))
     }
 
     /// Pairs dead letters with their corrected payloads. Those that cannot be corrected are left

@@ -32,7 +32,7 @@ const SETTLED_LEASES: u64 = 3;
 /// Returns whether a worker is eligible for workflows: it sent a heartbeat within the lease TTL and
 /// is not draining.
 pub(crate) fn is_live(worker: &WorkerRecord, now_ms: u64, ttl: Duration) -> bool {
-    worker.takes_workflows(now_ms, millis(ttl))
+    worker.accepts_workflows(now_ms, millis(ttl))
 }
 
 /// Returns whether a worker has been up long enough to take over workflows from another.

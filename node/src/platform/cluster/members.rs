@@ -47,7 +47,7 @@ pub(crate) async fn cluster(core: &PlatformContext) -> ClusterOverview {
         poll_members(core).await
     };
     // Raft notices a lost majority only after its election timeout.
-    if !cluster.hears_majority() {
+    if !cluster.sees_majority() {
         (cluster.writable, cluster.survives) = (false, 0);
     }
     cluster

@@ -96,7 +96,11 @@ impl NodeHistoryService {
                 grain: resolution,
             } => to_json(
                 &match self.store.get() {
-                    Some(store) => store.course(&scope, (from_ms, until_ms), resolution).await,
+                    Some(store) => {
+                        store
+                            .time_series(&scope, (from_ms, until_ms), resolution)
+                            .await
+                    }
                     None => Ok(MetricsTimeSeries::empty(from_ms, until_ms, resolution)),
                 }
                 .map_err(failed)?,

@@ -52,7 +52,7 @@ pub(crate) async fn create_store(
         None => {
             let location = store_dir(directory);
             let (name, node) = (config.node_name(), identity::node_id(directory));
-            let created = RaftStore::found(&location, (&name, node), &archive.state).await;
+            let created = RaftStore::bootstrap(&location, (&name, node), &archive.state).await;
             created.map_err(|error| match error {
                 RaftRepairError::Exists { .. } => {
                     let backup = shell::quote(&shell::unused_path(&location, "before"));

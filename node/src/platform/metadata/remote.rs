@@ -145,7 +145,7 @@ impl RemotePlatform {
         let response = response.map_err(|error| retryable(&error))?;
         let platform: PlatformIdentity =
             serde_json::from_slice(&response).map_err(|error| retryable(&error))?;
-        let connections = Arc::new(RpcConnectionPool::dialled_by(&identity, outbound.clone()));
+        let connections = Arc::new(RpcConnectionPool::with_dialer(&identity, outbound.clone()));
         let call = RpcRequest {
             cluster: platform.cluster,
             ..call

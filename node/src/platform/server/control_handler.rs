@@ -248,7 +248,7 @@ impl PlatformControlHandler {
             "cluster": hex(status.cluster), "node": self.core.name, "term": status.term,
             "applied": status.applied, "last_log": status.last_log, "snapshot": status.snapshot,
             "members": members, "survives": cluster.survives,
-            "outlook": cluster.outlook(), "advice": cluster.advice(), "quorum_lost": cluster.is_quorum_lost(),
+            "outlook": cluster.fault_tolerance(), "advice": cluster.advice(), "quorum_lost": cluster.is_quorum_lost(),
         }))
     }
 
@@ -277,13 +277,13 @@ impl PlatformControlHandler {
     async fn backlogs(&self) -> Result<Value, CommandError> {
         let mut rows = Vec::new();
         for backlog in self.core.engine.backlogs() {
-            if backlog.messages() == 0 && !backlog.is_set_aside() {
+            if backlog.messages() == 0 && !backlog.is_orphaned() {
                 continue;
             }
             let barred = self.is_declared_lost(&backlog).await?;
             rows.push(json!({
                 "workflow": backlog.workflow, "stream": backlog.stream,
-                "messages": backlog.messages(), "set_aside": backlog.is_set_aside(), "barred": barred,
+                "messages": backlog.messages(), "set_aside": backlog.is_orphaned(), "barred": barred,
             }));
         }
         Ok(Value::Array(rows))
@@ -303,7 +303,7 @@ impl PlatformControlHandler {
             .record(entry)
             .await
             .map_err(store_error)?;
-        let discarded = self.core.engine.discard_stranded(&backlog.scope).await;
+        let discarded = self.core.engine.discard_orphaned(&backlog.scope).await;
         discarded.map_err(|error| CommandError::new(ErrorCode::Control, error))?;
         self.clear_lost_marker(&backlog, None).await?;
         Ok(json!({"stream": stream, "messages": messages}))
@@ -328,7 +328,7 @@ impl PlatformControlHandler {
         let found = self.core.engine.backlogs().into_iter();
         let mut found = found.filter(|backlog| backlog.stream == stream);
         match found.next() {
-            Some(backlog) if backlog.is_set_aside() => Ok(backlog),
+            Some(backlog) if backlog.is_orphaned() => Ok(backlog),
             Some(backlog) => {
                 let workflow = &backlog.workflow;
                 let message = format!("`{stream}` is the active buffer of workflow `{workflow}`");

@@ -84,7 +84,7 @@ pub(crate) async fn server(
     let mut listeners = node::listener_options(config)?;
     listeners.workers = gateway.map(|gateway| gateway as Arc<dyn WorkerGateway>);
     let tls = listeners.tls.clone();
-    let server = Server::with_entrances(options, limits, listeners, view, api).await;
+    let server = Server::with_listeners(options, limits, listeners, view, api).await;
     let server = server.map_err(node::bind_error)?;
     let endpoints = NodeEndpoints::from_server(&server, config, tls.as_ref());
     core.metadata

@@ -48,7 +48,7 @@ pub(crate) async fn send_source_command(
     let conflict =
         || PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running");
     let running = core.engine.workflow(workflow).ok_or_else(conflict)?;
-    let result = tokio::time::timeout(SOURCE_COMMAND_TIMEOUT, running.ask_source(command));
+    let result = tokio::time::timeout(SOURCE_COMMAND_TIMEOUT, running.command_source(command));
     let result = result.await.map_err(|_| {
         let message = "the source has not started the command yet; it may still do so once it becomes readable";
         PlatformError::new(PlatformErrorKind::Unknown, message)

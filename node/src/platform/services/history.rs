@@ -84,8 +84,8 @@ pub(crate) async fn run(
         }
         if is_due(last_compaction, COMPACTION_INTERVAL) {
             last_compaction = Some(Instant::now());
-            sampler.log_outcome(store.coarsen().await);
-            sampler.log_outcome(store.forget(sampler.core.store().now_ms()).await);
+            sampler.log_outcome(store.downsample().await);
+            sampler.log_outcome(store.expire(sampler.core.store().now_ms()).await);
         }
         stop.run_until_cancelled(sleep(TICK)).await;
     }
@@ -113,15 +113,15 @@ impl HistorySampler {
                 let mut event =
                     HistoryEvent::since(alive_ms.min(now_ms), HistoryEventKind::NodeAway);
                 event.until_ms = Some(now_ms);
-                event.because(if has_stopped { "stopped" } else { "killed" })
+                event.with_reason(if has_stopped { "stopped" } else { "killed" })
             }
         };
-        self.recorder.happened(event);
+        self.recorder.record_event(event);
     }
 
     /// Returns whether to sample at every tick, to record the end of an outage promptly.
     fn needs_fast_sampling(&self) -> bool {
-        self.running.len() <= FAST_SAMPLING_WORKFLOWS_MAX && self.recorder.waits_for_an_end()
+        self.running.len() <= FAST_SAMPLING_WORKFLOWS_MAX && self.recorder.has_open_events()
     }
 
     fn sample(&mut self, arrivals: Vec<(WorkflowStartRecord, Workflow)>) {
@@ -147,7 +147,7 @@ impl HistorySampler {
         let disk = space.map_or((0, 0), |space| (space.available_bytes, space.total_bytes));
         let now_ms = self.core.store().now_ms();
         let failing = failing.unwrap_or_default();
-        self.recorder.look(now_ms, &samples, &failing, disk);
+        self.recorder.observe(now_ms, &samples, &failing, disk);
     }
 
     fn sample_workflow(&self, workflow: &Workflow) -> WorkflowCounterSample {
@@ -180,10 +180,10 @@ impl HistorySampler {
     }
 
     async fn flush(&mut self, store: &HistoryStore) {
-        let pending = self.recorder.news();
-        let result = store.keep(self.core.store().now_ms(), &pending).await;
+        let pending = self.recorder.take_updates();
+        let result = store.store(self.core.store().now_ms(), &pending).await;
         if result.is_err() {
-            self.recorder.take_back(pending);
+            self.recorder.restore_updates(pending);
         }
         self.log_outcome(result);
     }

@@ -44,7 +44,7 @@ pub(crate) async fn list_local(
             message: MessageView::of(&retained.message).masked(),
         });
     // I10: masked values must not be discoverable through search either.
-    let messages = messages.filter(|retained| retained.message.holds(contains));
+    let messages = messages.filter(|retained| retained.message.contains(contains));
     let messages = messages.map(|retained| {
         if query.is_whole {
             retained
@@ -110,8 +110,8 @@ pub(crate) async fn resend(
     };
     // Match exactly the messages that a search for this text lists (I10).
     let matches_text =
-        |message: &MessagePreview, text: &str| MessageView::of(message).masked().holds(text);
-    match running.send_again(&core.log, &resend, matches_text).await {
+        |message: &MessagePreview, text: &str| MessageView::of(message).masked().contains(text);
+    match running.resend(&core.log, &resend, matches_text).await {
         Ok(Some((sent, next))) => Ok(ResendMessagesResponse { sent, next }),
         Ok(None) => Err(conflict(
             "the workflow uses an in-memory buffer, which retains no messages",

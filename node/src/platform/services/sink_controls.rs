@@ -86,7 +86,7 @@ pub(crate) fn apply_command(
         PlatformError::new(PlatformErrorKind::Conflict, "the workflow is not running")
     })?;
     let exists = match order {
-        SinkControlCommand::Try => running.try_sink(sink),
+        SinkControlCommand::Try => running.retry_sink(sink),
         SinkControlCommand::Skip(until) => running.skip_sink(sink, *until),
         _ => {
             return Err(PlatformError::new(

@@ -79,7 +79,7 @@ impl TapViewerRegistry {
             epoch,
             // I10: what is masked is not to be found by searching either.
             messages: messages
-                .filter(|tapped| tapped.message.holds(contains))
+                .filter(|tapped| tapped.message.contains(contains))
                 .collect(),
             seen: sample.seen,
             dropped: sample.dropped,

@@ -92,7 +92,7 @@ impl OrphanDrainer {
             .backlogs()
             .into_iter()
             .filter(|backlog| !self.retry_at.contains_key(&backlog.scope))
-            .partition(BufferBacklog::is_set_aside);
+            .partition(BufferBacklog::is_orphaned);
         let idle = in_use.into_iter().map(|backlog| backlog.workflow);
         let idle = idle.filter(|workflow| !active.contains(workflow));
         self.orphan_superseded(idle.collect(), now + CHECK_TIME_MAX)
@@ -125,7 +125,10 @@ impl OrphanDrainer {
             }
             let result = leases.iter().filter_map(|lease| {
                 let workflow = workflow_id_from_lease(&lease.name)?;
-                let result = self.core.engine.set_aside(workflow, &store, lease.since);
+                let result = self
+                    .core
+                    .engine
+                    .retire_if_fenced(workflow, &store, lease.since);
                 Some(async move { (workflow, result.await) })
             });
             for (workflow, result) in join_all(result).await {
@@ -185,7 +188,7 @@ impl OrphanDrainer {
         let acquired = acquired.ok_or("another process is draining it")?;
         let drain = core
             .engine
-            .drain_stranded(checked.plan, &backlog.scope, acquired.grant.epoch)
+            .drain_orphaned(checked.plan, &backlog.scope, acquired.grant.epoch)
             .await;
         let workflow = match drain {
             Ok(workflow) => workflow,

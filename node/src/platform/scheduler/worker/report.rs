@@ -439,10 +439,10 @@ impl WorkerReporter {
             .engine
             .backlogs()
             .into_iter()
-            .filter(|backlog| backlog.messages() > 0 || backlog.is_set_aside())
+            .filter(|backlog| backlog.messages() > 0 || backlog.is_orphaned())
             .take(STREAMS_MAX)
             .map(|backlog| ReportedBacklog {
-                set_aside: backlog.is_set_aside(),
+                set_aside: backlog.is_orphaned(),
                 workflow: backlog.workflow,
                 stream: backlog.stream,
                 epoch: backlog.epoch,

@@ -12,7 +12,7 @@ impl SecretService for ApiBackend {
     fn encrypt(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError> {
         let key = self.core.key.get().ok_or_else(no_key)?;
         let text = key
-            .seal(&owner.to_string(), plain.to_string().as_bytes())
+            .encrypt(&owner.to_string(), plain.to_string().as_bytes())
             .map_err(|error| {
                 PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
             })?;
@@ -22,7 +22,7 @@ impl SecretService for ApiBackend {
     fn decrypt(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError> {
         let key = self.core.key.get().ok_or_else(no_key)?;
         let mut value = sealed.clone();
-        key.unseal_all(&mut value, &owner.to_string())
+        key.decrypt_all(&mut value, &owner.to_string())
             .map_err(|error| {
                 PlatformError::new(PlatformErrorKind::Conflict, format!("a secret {error}"))
             })?;

@@ -165,7 +165,7 @@ impl ProvisionedConnection {
         let mut document = self.document.clone();
         if let Some(config) = document.get_mut("config") {
             let secrets = self.secrets(config);
-            key.seal_at(config, secrets, &self.key.to_string())
+            key.encrypt_at(config, secrets, &self.key.to_string())
                 .map_err(|error| ProvisionError::Secret(format!("a secret {error}")))?;
         }
         Ok(document)

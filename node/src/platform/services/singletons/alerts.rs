@@ -55,7 +55,7 @@ async fn evaluate(
         }
     }
     let snapshot = snapshot::take(core).await?;
-    let step = watch.look(&alerts, &snapshot, &rules);
+    let step = watch.update(&alerts, &snapshot, &rules);
     for line in &step.told {
         tracing::warn!(alert = line.alert, what = ?line.what, "alert: {}", line.text);
     }

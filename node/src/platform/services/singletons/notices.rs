@@ -107,7 +107,7 @@ impl NoticeDispatcher<'_> {
         let Ok(mut notice) = serde_json::from_slice::<AlertNotification>(&object.document) else {
             return Ok(());
         };
-        notice.tried(channel, store.now_ms(), outcome);
+        notice.record_attempt(channel, store.now_ms(), outcome);
         let (expect, document) = (
             ObjectPrecondition::Version(object.version),
             json!(notice).to_string(),

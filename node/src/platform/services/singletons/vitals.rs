@@ -58,7 +58,7 @@ impl VitalsReporter {
             name: core.name.clone(),
             disk_percent,
             quota_percent: quota.map(|quota| used_bytes.saturating_mul(100) / quota),
-            certificate_ends_ms: self.tls.as_ref().map(|tls| tls.ends() * 1_000),
+            certificate_ends_ms: self.tls.as_ref().map(|tls| tls.expires_at() * 1_000),
         }
     }
 

@@ -266,7 +266,7 @@ async fn case_mysql14_events_that_may_change_rows_are_never_skipped() {
         let error = result.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Corrupt);
         assert!(
-            error.report().contains(&format!("kind {kind}")),
+            error.report().contains(&format!("event type {kind}")),
             "{}",
             error.report()
         );
