@@ -41,7 +41,7 @@ async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
     while !condition() {
         assert!(
             tokio::time::Instant::now() < deadline,
-            "never held: {description}"
+            "timed out: {description}"
         );
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -81,7 +81,7 @@ async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings()
         let plan =
             check(&bundle(&file, &decode), &CATALOG).map_err(|problems| problems.to_string());
         let workflow = engine.start(plan.unwrap().plan).await.unwrap();
-        wait_until("takes messages", || workflow.ingress().is_some()).await;
+        wait_until("ingress is ready", || workflow.ingress().is_some()).await;
         workflow
     };
     let workflow = start(json!({"format": "csv"})).await;

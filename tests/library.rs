@@ -52,7 +52,7 @@ fn embedding_example_delivers_and_resumes_from_its_position() {
     assert_eq!(
         run("embed", &buffer),
         "",
-        "the position was kept, so nothing is read again"
+        "the position was saved, so nothing is reread"
     );
 }
 

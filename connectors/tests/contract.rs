@@ -19,7 +19,7 @@ fn source(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
     let entry = hermod_connectors::source(kind).expect("the kind is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("`{kind}` is pushed to"),
+        Ok(SourceOpener::Push { .. }) => panic!("`{kind}` is a push source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -164,7 +164,7 @@ impl SinkDriver for FileSinkDriver {
             SinkGroupMember::new("a", first),
             SinkGroupMember::new("b", file("other.ndjson")),
         ];
-        group.over(members).expect("it writes through others")
+        group.over(members).expect("the group should build")
     }
 
     async fn effects(&mut self) -> Vec<TargetEffect> {

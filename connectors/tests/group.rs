@@ -226,7 +226,7 @@ async fn retryable_messages_fail_over_but_rejected_ones_do_not() {
     let factory = failover(&[&a, &b]);
     let mut sink = open(&*factory).await;
     let SinkWriteResult::Each(outcomes) = sink.write(&batch(1..=4)).await.unwrap() else {
-        panic!("one message is refused");
+        panic!("expected one rejection");
     };
     let rejected = RecordOutcome::Rejected {
         reason: "never".to_owned(),

@@ -48,7 +48,7 @@ fn thing(id: u64, note: &str, level: u64) -> Value {
 }
 
 async fn open(kind: &str, config: &Value) -> Box<dyn Sink> {
-    let sink = hermod_connectors::sink(kind).expect("is registered");
+    let sink = hermod_connectors::sink(kind).expect("registered kind");
     let factory = sink.configure(config);
     let factory: Arc<dyn SinkFactory> = factory.unwrap_or_else(|problems| panic!("{problems}"));
     let sink = factory.open(context(1)).await;

@@ -133,7 +133,7 @@ async fn i4_single_mode_stops_at_first_failed_message() {
     server.script([MockHttpAction::status(200), MockHttpAction::status(503)]);
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["1", "2", "3"])).await.unwrap()
     else {
-        panic!("not all are written");
+        panic!("expected a partial write");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(is_retry(&outcomes[1]) && is_retry(&outcomes[2]));
@@ -154,7 +154,7 @@ async fn rejection_affects_only_that_message() {
     let mut sink = open(json!({"url": server.url("/")})).await;
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["a", "bad", "c"])).await.unwrap()
     else {
-        panic!("not all are written");
+        panic!("expected a partial write");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(
@@ -173,7 +173,7 @@ async fn ndjson_mode_sends_one_request_with_one_line_per_message() {
     let mut sink = open(json!({"url": server.url("/"), "mode": "ndjson"})).await;
     let batch = texts(&["{\"a\":\n 1.0}", "{\"b\":2}", "two\nlines"]);
     let SinkWriteResult::Each(outcomes) = sink.write(&batch).await.unwrap() else {
-        panic!("one cannot be a line");
+        panic!("expected one invalid line");
     };
     assert_eq!(
         outcomes[..2],
@@ -213,7 +213,7 @@ async fn json_array_mode_rejects_only_non_json_messages() {
     let mut sink = open(json!({"url": server.url("/"), "mode": "json_array"})).await;
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["{", "{\"a\": 1}"])).await.unwrap()
     else {
-        panic!("one is no JSON");
+        panic!("expected one non-JSON");
     };
     assert!(is_rejected(&outcomes[0]));
     assert_eq!(outcomes[1], RecordOutcome::Written);
@@ -234,7 +234,7 @@ async fn case_es3_honors_per_message_results() {
     )]);
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["1", "2", "3"])).await.unwrap()
     else {
-        panic!("not all are written");
+        panic!("expected a partial write");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(is_retry(&outcomes[1]) && is_rejected(&outcomes[2]));
@@ -249,7 +249,7 @@ async fn i3_per_message_failures_are_never_ignored() {
     server.script([MockHttpAction::status(207)
         .with_body(r#"[{"status": 201}, {"status": 400, "error": "no total"}]"#)]);
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["1", "2"])).await.unwrap() else {
-        panic!("one has failed");
+        panic!("expected one failure");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(
@@ -260,7 +260,7 @@ async fn i3_per_message_failures_are_never_ignored() {
     server.script([MockHttpAction::status(200).with_body(r#"[{"status": 201}, {"status": 400}]"#)]);
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["1", "a\nb", "3"])).await.unwrap()
     else {
-        panic!("two have failed");
+        panic!("expected two failures");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(is_rejected(&outcomes[1]) && is_rejected(&outcomes[2]));
@@ -278,7 +278,7 @@ async fn conflict_after_unanswered_request_is_retried() {
     server.script([MockHttpAction::status(409)]);
     let other = batch([("another", b"1".to_vec())]);
     let SinkWriteResult::Each(outcomes) = sink.write(&other).await.unwrap() else {
-        panic!("this is a conflict of its own");
+        panic!("expected a per-message conflict");
     };
     assert!(is_rejected(&outcomes[0]));
 }
@@ -350,7 +350,7 @@ async fn case_http6_retry_after_reaches_the_engine() {
         MockHttpAction::status(503).with_header("Retry-After", "5"),
     ]);
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["1", "2"])).await.unwrap() else {
-        panic!("not all are written");
+        panic!("expected a partial write");
     };
     assert!(
         matches!(&outcomes[1], RecordOutcome::Retry { after: Some(wait), .. } if *wait == Duration::from_secs(5))
@@ -430,7 +430,7 @@ async fn i10_secrets_are_redacted_even_if_server_echoes_them() {
     });
     let mut sink = open(config.clone()).await;
     let SinkWriteResult::Each(outcomes) = sink.write(&texts(&["1"])).await.unwrap() else {
-        panic!("not all are written");
+        panic!("expected a partial write");
     };
     let mut output = format!("{outcomes:?}");
     server.kill();
@@ -451,7 +451,7 @@ fn reports_every_config_error() {
             "items": "items",
         }))
         .err()
-        .expect("it is full of mistakes");
+        .expect("the config is invalid");
     let text = problems.to_string();
     for pointer in [
         "/url",

@@ -22,7 +22,7 @@ fn lookup(kind: &str, config: &Value, request: &LookupQuery) -> Arc<dyn Lookup> 
 /// Returns the validation errors for a lookup request.
 fn validation_errors(kind: &str, config: &Value, request: &LookupQuery) -> Vec<String> {
     let problems = source(kind, config).lookup(request).err();
-    let problems = problems.expect("something is wrong with it");
+    let problems = problems.expect("it should be invalid");
     problems.iter().map(ToString::to_string).collect()
 }
 

@@ -52,7 +52,7 @@ fn source(config: &Value) -> Arc<dyn SourceFactory> {
     let opener = entry.configure(config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
         hermod_sdk::SourceOpener::Pull(factory) => factory,
-        hermod_sdk::SourceOpener::Push { .. } => panic!("it is read"),
+        hermod_sdk::SourceOpener::Push { .. } => panic!("not a pull source"),
     }
 }
 
@@ -137,7 +137,7 @@ impl MqttTestReader {
                 self.position = Some(batch.position);
                 Ok(batch.messages)
             }
-            ReadOutcome::End => panic!("a topic has no end"),
+            ReadOutcome::End => panic!("unexpected end of topic"),
         }
     }
 

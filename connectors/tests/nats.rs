@@ -105,7 +105,7 @@ fn source(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
     let opener = entry.configure(config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
         hermod_sdk::SourceOpener::Pull(factory) => factory,
-        hermod_sdk::SourceOpener::Push { .. } => panic!("it is read"),
+        hermod_sdk::SourceOpener::Push { .. } => panic!("not a pull source"),
     }
 }
 
@@ -196,7 +196,7 @@ impl NatsTestReader {
                 self.position = Some(batch.position);
                 Ok(batch.messages)
             }
-            ReadOutcome::End => panic!("a stream has no end"),
+            ReadOutcome::End => panic!("unexpected end of stream"),
         }
     }
 

@@ -95,7 +95,7 @@ fn delete(id: &str) -> Message {
 }
 
 pub(super) async fn write(sink: &mut Box<dyn Sink>, batch: &Batch) -> Vec<RecordOutcome> {
-    match sink.write(batch).await.expect("the batch is answered") {
+    match sink.write(batch).await.expect("the write should succeed") {
         SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
         SinkWriteResult::Each(outcomes) => outcomes,
     }

@@ -18,7 +18,7 @@ async fn probe_source(kind: &str, config: &Value) -> Result<(), ConnectorError> 
     let entry = source(kind).expect("it is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory.probe().await,
-        Ok(SourceOpener::Push { .. }) => panic!("it goes nowhere"),
+        Ok(SourceOpener::Push { .. }) => panic!("not a pull source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -121,7 +121,7 @@ fn reports_invalid_connection_settings() {
             .unwrap()
             .configure(&config)
             .err()
-            .expect("it is refused")
+            .expect("it is rejected")
     };
     let url = "https://example.com/";
     let pointers = |config: Value| -> Vec<String> {

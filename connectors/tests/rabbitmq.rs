@@ -97,7 +97,7 @@ fn text_batch(ids: &[&str]) -> Batch {
 /// Writes a batch and returns the outcome of each message.
 async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     let written = timeout(TIMEOUT, sink.write(batch)).await;
-    let written = written.expect("it is written in time");
+    let written = written.expect("write timed out");
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
         SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
         SinkWriteResult::Each(outcomes) => outcomes,
@@ -108,7 +108,7 @@ fn source_factory(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
     let entry = hermod_connectors::source(kind).expect("the kind is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("`{kind}` is pushed to"),
+        Ok(SourceOpener::Push { .. }) => panic!("`{kind}` is a push source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -143,7 +143,7 @@ impl RabbitmqTestReader {
 
     async fn read_batch(&mut self) -> Result<Vec<Message>, ConnectorError> {
         let read = timeout(TIMEOUT, self.source.read(LIMIT)).await;
-        let ReadOutcome::Batch(batch) = read.expect("something comes in time")? else {
+        let ReadOutcome::Batch(batch) = read.expect("read timed out")? else {
             panic!("the source ended");
         };
         self.position = Some(batch.position);
@@ -180,7 +180,7 @@ impl RabbitmqTestReader {
 }
 
 fn payload(message: &Message) -> String {
-    String::from_utf8(message.payload.bytes().to_vec()).expect("the payload is text")
+    String::from_utf8(message.payload.bytes().to_vec()).expect("the payload is UTF-8")
 }
 
 fn numbers(range: std::ops::Range<u64>) -> Vec<String> {

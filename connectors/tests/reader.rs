@@ -18,7 +18,7 @@ pub(crate) fn source(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
     let opener = entry.configure(config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
         SourceOpener::Pull(factory) => factory,
-        SourceOpener::Push { .. } => panic!("it is read"),
+        SourceOpener::Push { .. } => panic!("not a pull source"),
     }
 }
 

@@ -94,7 +94,7 @@ async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Option<String>> {
             .map(|outcome| match outcome {
                 RecordOutcome::Written => None,
                 RecordOutcome::Rejected { reason } => Some(reason),
-                RecordOutcome::Retry { reason, .. } => panic!("to be tried again: {reason}"),
+                RecordOutcome::Retry { reason, .. } => panic!("unexpected retry: {reason}"),
             })
             .collect(),
     }
@@ -104,7 +104,7 @@ fn source_factory(config: &Value) -> Arc<dyn SourceFactory> {
     let entry = hermod_connectors::source("redis").expect("`redis` is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("`redis` is pushed to"),
+        Ok(SourceOpener::Push { .. }) => panic!("`redis` is a push source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -138,7 +138,7 @@ impl RedisTestReader {
 
     async fn read_batch(&mut self) -> Result<Vec<Message>, hermod_sdk::ConnectorError> {
         let read = timeout(TIMEOUT, self.source.read(LIMIT)).await;
-        let ReadOutcome::Batch(batch) = read.expect("something comes in time")? else {
+        let ReadOutcome::Batch(batch) = read.expect("read timed out")? else {
             panic!("the source ended");
         };
         match &mut self.position {
@@ -168,7 +168,7 @@ impl RedisTestReader {
 }
 
 fn payload(message: &Message) -> String {
-    String::from_utf8(message.payload.bytes().to_vec()).expect("the payload is text")
+    String::from_utf8(message.payload.bytes().to_vec()).expect("the payload is UTF-8")
 }
 
 /// Adds an entry with a single `payload` field.

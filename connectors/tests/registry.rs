@@ -126,7 +126,7 @@ fn every_schema_compiles_is_closed_and_describes_every_field() {
         assert!(compiled.is_ok(), "{name}: {compiled:?}");
         assert_eq!(
             schema["additionalProperties"], false,
-            "{name} takes unknown keys"
+            "{name} accepts unknown keys"
         );
         for (pointer, field) in all_fields(&schema) {
             let described = field["description"]
@@ -157,7 +157,7 @@ fn defaults_and_examples_pass_their_own_validation() {
     for entry in entries() {
         let name = &entry.name;
         if let Err(problems) = (entry.configure)(&entry.example) {
-            panic!("{name}: the example is refused: {problems}");
+            panic!("{name}: the example is rejected: {problems}");
         }
         // The minimal configuration: required fields from the example, then with every default set
         // explicitly.
@@ -176,7 +176,7 @@ fn defaults_and_examples_pass_their_own_validation() {
             minimal.insert(field.to_owned(), entry.example[field].clone());
         }
         if let Err(problems) = (entry.configure)(&Value::Object(minimal.clone())) {
-            panic!("{name}: the required fields alone are refused: {problems}");
+            panic!("{name}: the required fields alone are rejected: {problems}");
         }
         for (field, schema) in properties {
             match schema.get("default") {
@@ -187,7 +187,7 @@ fn defaults_and_examples_pass_their_own_validation() {
             }
         }
         if let Err(problems) = (entry.configure)(&Value::Object(minimal)) {
-            panic!("{name}: defaults are refused: {problems}");
+            panic!("{name}: defaults are rejected: {problems}");
         }
     }
 }
@@ -265,13 +265,13 @@ fn schemas_match_committed_files() {
         let broken = breaking_changes(&committed, &entry.schema);
         assert!(
             broken.is_empty(),
-            "{}: {broken:?} break documents that exist",
+            "{}: {broken:?} break existing documents",
             entry.name
         );
         assert_eq!(
             text,
             current,
-            "{} differs; look, then UPDATE_SCHEMAS=1",
+            "{} differs; review, then UPDATE_SCHEMAS=1",
             path.display()
         );
     }
@@ -282,7 +282,7 @@ fn schemas_match_committed_files() {
     let removed_files: Vec<_> = committed.difference(&names).collect();
     assert!(
         removed_files.is_empty(),
-        "connectors are gone: {removed_files:?}"
+        "connectors were removed: {removed_files:?}"
     );
 }
 

@@ -7,7 +7,7 @@ pub(crate) async fn open(factory: &dyn SinkFactory, workflow: &str) -> Box<dyn R
     let name = RemoteLogName::new(workflow.to_owned(), None);
     let opened = factory.journal(&name).await;
     let opened = opened.unwrap_or_else(|error| panic!("{}", error.report()));
-    opened.expect("its server can have a journal")
+    opened.expect("the server supports a remote buffer")
 }
 
 /// Retries an append as the engine does, until it succeeds or fails permanently.
@@ -70,7 +70,9 @@ pub(crate) async fn check(factory: &dyn SinkFactory, mut restart: impl FnMut()) 
         "{end}: {found:?}"
     );
     // A separate reader can read any range concurrently.
-    let mut reader = second.reader().expect("it can be read beside its owner");
+    let mut reader = second
+        .reader()
+        .expect("readable while the owner has it open");
     let buffer_end = second.end().await.unwrap();
     for (from, max_entries) in [(205, 1), (3, 2), (0, 64), (100, 64)] {
         let (mut next, mut index) = (

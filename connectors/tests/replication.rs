@@ -37,10 +37,10 @@ async fn replicate(
         };
         let read = timeout(TIMEOUT, cdc.read(limit))
             .await
-            .expect("changes come in time");
+            .expect("changes arrive in time");
         let ReadOutcome::Batch(batch) = read.unwrap_or_else(|error| panic!("{}", error.report()))
         else {
-            panic!("a capture has no end");
+            panic!("a CDC stream never ends");
         };
         if batch.messages.is_empty() {
             continue;

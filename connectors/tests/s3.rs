@@ -121,7 +121,7 @@ async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Option<String>> {
             .map(|outcome| match outcome {
                 RecordOutcome::Written => None,
                 RecordOutcome::Rejected { reason } => Some(reason),
-                RecordOutcome::Retry { reason, .. } => panic!("to be tried again: {reason}"),
+                RecordOutcome::Retry { reason, .. } => panic!("retryable error: {reason}"),
             })
             .collect(),
     }
@@ -154,7 +154,7 @@ fn source_factory(config: &Value) -> Arc<dyn SourceFactory> {
     let entry = hermod_connectors::source("s3").expect("`s3` is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("`s3` is pushed to"),
+        Ok(SourceOpener::Push { .. }) => panic!("`s3` is a push source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -185,7 +185,7 @@ impl S3TestReader {
         limit: ReadLimit,
     ) -> Result<Option<Vec<Message>>, ConnectorError> {
         let read = timeout(TIMEOUT, self.source.read(limit)).await;
-        let ReadOutcome::Batch(batch) = read.expect("something comes in time")? else {
+        let ReadOutcome::Batch(batch) = read.expect("the read finishes in time")? else {
             return Ok(None);
         };
         match &mut self.position {
@@ -205,7 +205,7 @@ impl S3TestReader {
             };
             let messages = self.read_batch(limit).await;
             let messages = messages.unwrap_or_else(|error| panic!("{}", error.report()));
-            payloads.extend(messages.expect("there is more").iter().map(payload));
+            payloads.extend(messages.expect("more messages").iter().map(payload));
         }
         payloads
     }

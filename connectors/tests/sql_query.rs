@@ -36,7 +36,7 @@ fn factory(config: &Value) -> Arc<dyn SourceFactory> {
     let entry = hermod_connectors::source("sql_query").expect("`sql_query` is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("it is read"),
+        Ok(SourceOpener::Push { .. }) => panic!("not a pull source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -67,7 +67,7 @@ async fn read(source: &mut Box<dyn Source>, count: usize) -> Vec<Message> {
             ..LIMIT
         };
         let read = timeout(TIMEOUT, source.read(limit)).await;
-        match read.unwrap_or_else(|_| panic!("{} of {count} rows came", all.len())) {
+        match read.unwrap_or_else(|_| panic!("got {} of {count} rows", all.len())) {
             Ok(ReadOutcome::Batch(batch)) => all.extend(batch.messages),
             Ok(ReadOutcome::End) => panic!("it ended after {} of {count} rows", all.len()),
             Err(error) => panic!("{}", error.report()),
@@ -96,8 +96,8 @@ async fn first_error(config: &Value) -> String {
         Err(error) => return error.report(),
     };
     let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-    match read.expect("it answers in time") {
-        Ok(read) => panic!("nothing is wrong: {read:?}"),
+    match read.expect("it responds in time") {
+        Ok(read) => panic!("expected an error: {read:?}"),
         Err(error) => error.report(),
     }
 }

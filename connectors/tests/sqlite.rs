@@ -139,7 +139,7 @@ async fn i1_no_data_is_lost_when_others_open_and_close_file() {
         factory.check().await.unwrap();
         factory.probe().await.unwrap();
         let Ok(SourceOpener::Pull(source)) = spec.configure(&config) else {
-            panic!("it is read");
+            panic!("not a pull source");
         };
         source.probe().await.unwrap();
         // From another process, which removes the WAL file if it appears to be the last connection.

@@ -131,7 +131,7 @@ async fn warns_that_stream_without_ids_cannot_be_resumed() {
         (payload_text(&first[0]), payload_text(&second[0])),
         ("1".to_owned(), "1".to_owned())
     );
-    assert_ne!(first[0].id, second[0].id, "each is an event of its own");
+    assert_ne!(first[0].id, second[0].id, "each event has its own id");
     let warning = reader.source.report().warning.unwrap();
     assert!(warning.contains("are lost"), "{warning}");
     assert!(
@@ -208,7 +208,7 @@ async fn reconnects_after_idle_timeout() {
     let head = "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nretry: 5\n\n";
     first.write_all(head.as_bytes()).await.unwrap();
     let reconnect = tokio::time::timeout(Duration::from_secs(20), listener.accept()).await;
-    assert!(reconnect.is_ok(), "it does not connect again");
+    assert!(reconnect.is_ok(), "it did not reconnect");
 }
 
 #[tokio::test]

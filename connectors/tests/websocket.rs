@@ -259,7 +259,7 @@ async fn error_reply_rejects_message_and_later_ones_wait() {
     let mut sink = open(&json!({"url": server.url(), "require_ack": true})).await;
     let SinkWriteResult::Each(outcomes) = sink.write(&batch(&["1", "bad", "3"])).await.unwrap()
     else {
-        panic!("one is refused");
+        panic!("expected one rejection");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(

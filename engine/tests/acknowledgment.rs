@@ -41,7 +41,7 @@ async fn i3_acknowledgment_never_passes_undelivered_message() {
             source.acknowledged()
         );
         stuck.store(false, Ordering::SeqCst);
-        wait_until("all is acknowledged", || source.acknowledged() == 50).await;
+        wait_until("all are acknowledged", || source.acknowledged() == 50).await;
         let acknowledged = source.state.acknowledged.lock().unwrap().clone();
         assert!(acknowledged.is_sorted(), "{acknowledged:?}");
         workflow.drain(std::time::Duration::from_secs(30)).await;
@@ -60,7 +60,7 @@ async fn i3_filtered_messages_are_acknowledged_not_dead_lettered() {
     plan.graph.edges = vec![edge("source", "keep", ""), edge("keep", "to-out", "")];
     let engine = engine(Some(&log));
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("all is acknowledged", || source.acknowledged() == 100).await;
+    wait_until("all are acknowledged", || source.acknowledged() == 100).await;
     assert_eq!(sink.count(), 0);
     assert_eq!(workflow.status().dead_letters, Some(0));
     let text = engine.metrics().text();
@@ -103,7 +103,7 @@ async fn i1_sink_outage_blocks_delivered_push_but_not_durable_push() {
     durable.submit(vec![Message::new("a", "1")]).await.unwrap();
     let mut waiting = Box::pin(delivered.submit(vec![Message::new("b", "2")]));
     let early = tokio::time::timeout(std::time::Duration::from_millis(100), &mut waiting).await;
-    assert!(early.is_err(), "answered before any sink had it: {early:?}");
+    assert!(early.is_err(), "acknowledged before delivery: {early:?}");
     sink.set_down(false);
     waiting.await.unwrap();
     assert!(sink.ids().contains(&"b".to_owned()));
@@ -169,7 +169,7 @@ async fn i2_source_position_is_acknowledged_only_once_durable() {
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     plan.buffer = RING;
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("all is acknowledged", || source.acknowledged() == 30).await;
+    wait_until("all are acknowledged", || source.acknowledged() == 30).await;
     workflow.abort();
     workflow.ended().await;
     log.close().unwrap();
@@ -218,7 +218,7 @@ async fn i8_full_backlog_rejects_pushes_without_affecting_other_workflows() {
             .trouble
             .map(|problem| problem.reason)
     };
-    let reason = reported_reason().expect("who is refused is shown");
+    let reason = reported_reason().expect("the rejection is reported");
     assert!(reason.contains("rejecting senders"), "{reason}");
     unlimited
         .ingress()

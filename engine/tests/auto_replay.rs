@@ -58,11 +58,11 @@ async fn i4_dead_letters_precede_new_messages_and_block_their_key() {
         .start(prioritized_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("both of a are letters", || {
+    wait_until("both for key a are in the DLQ", || {
         workflow.status().dead_letters == Some(2)
     })
     .await;
-    wait_until("all is passed", || workflow.status().buffered == 0).await;
+    wait_until("all are acknowledged", || workflow.status().buffered == 0).await;
     assert_eq!(sink.ids(), ["b1", "b2"]);
     let dead_letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
     let ids_and_kinds: Vec<_> = dead_letters
@@ -82,7 +82,7 @@ async fn i4_dead_letters_precede_new_messages_and_block_their_key() {
         .start(prioritized_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("all is written", || sink.count() == 6).await;
+    wait_until("all are written", || sink.count() == 6).await;
     assert_eq!(sink.ids(), ["b1", "b2", "a1", "a2", "a3", "c1"]);
     assert_eq!(workflow.status().dead_letters, Some(0));
 }
@@ -100,16 +100,16 @@ async fn i4_blocked_messages_follow_once_first_is_replayed_manually() {
         .start(prioritized_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("all of a are letters", || {
+    wait_until("all for key a are in the DLQ", || {
         workflow.status().dead_letters == Some(3)
     })
     .await;
     reject_id(&sink, "");
     workflow.replay(&[0]).await.unwrap();
-    wait_until("all is written", || sink.count() == 4).await;
+    wait_until("all are written", || sink.count() == 4).await;
     assert_eq!(sink.ids(), ["b1", "a1", "a2", "a3"]);
     source.add(rows(&["a4"]));
-    wait_until("the key is free again", || sink.count() == 5).await;
+    wait_until("the key is unblocked", || sink.count() == 5).await;
     assert_eq!(workflow.status().dead_letters, Some(0));
 }
 
@@ -124,17 +124,17 @@ async fn i4_outage_dead_letters_are_replayed_in_order_after_recovery() {
     wait_until("it runs", || sink.count() == 1).await;
     sink.set_down(true);
     source.add(rows(&["a2", "b1", "a3"]));
-    wait_until("all are letters", || {
+    wait_until("all are dead letters", || {
         workflow.status().dead_letters == Some(3)
     })
     .await;
     sink.set_down(false);
     source.add(rows(&["c1", "a4"]));
-    wait_until("all is written", || sink.count() == 6).await;
+    wait_until("all are written", || sink.count() == 6).await;
     let ids = sink.ids();
     let key_a_ids: Vec<_> = ids.iter().filter(|id| id.starts_with('a')).collect();
     assert_eq!(key_a_ids, ["a1", "a2", "a3", "a4"]);
-    wait_until("nothing is open", || {
+    wait_until("nothing is pending", || {
         workflow.status().dead_letters == Some(0)
     })
     .await;
@@ -152,13 +152,13 @@ async fn outage_ends_even_if_all_new_messages_are_blocked_by_dead_letters() {
     wait_until("it runs", || sink.count() == 1).await;
     sink.set_down(true);
     source.add(rows(&["a2", "a3"]));
-    wait_until("all are letters", || {
+    wait_until("all are dead letters", || {
         workflow.status().dead_letters == Some(2)
     })
     .await;
     sink.set_down(false);
     source.add(rows(&["a4"]));
-    wait_until("all is written", || sink.count() == 4).await;
+    wait_until("all are written", || sink.count() == 4).await;
     assert_eq!(sink.ids(), ["a1", "a2", "a3", "a4"]);
 }
 
@@ -217,7 +217,7 @@ async fn i4_each_key_ends_with_latest_value_despite_rejections() {
         });
         let end = source.acknowledged() + 200;
         source.add(rows);
-        wait_until("all is passed", || source.acknowledged() == end).await;
+        wait_until("all are acknowledged", || source.acknowledged() == end).await;
         stop(&workflow).await;
     }
     sink.set_responder(|_| WriteAction::Write);
@@ -225,7 +225,7 @@ async fn i4_each_key_ends_with_latest_value_despite_rejections() {
         .start(prioritized_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("nothing is open", || {
+    wait_until("nothing is pending", || {
         let status = workflow.status();
         status.dead_letters == Some(0) && status.buffered == 0
     })

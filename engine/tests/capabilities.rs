@@ -158,7 +158,7 @@ async fn i2_position_only_batch_is_acknowledged_after_earlier_messages_are_deliv
         .start(scripted_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("both reads are taken", || {
+    wait_until("both reads are consumed", || {
         source.reads.lock().unwrap().is_empty()
     })
     .await;
@@ -208,7 +208,7 @@ async fn each_partition_resumes_from_its_own_position() {
     first.drain(Duration::from_secs(5)).await;
 
     let second = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it is opened again", || {
+    wait_until("the source is reopened", || {
         source.opened.lock().unwrap().len() == 2
     })
     .await;
@@ -253,14 +253,14 @@ async fn transaction_is_written_in_one_batch() {
             .start(scripted_plan(&source, &sink))
             .await
             .unwrap();
-        wait_until("all is read", || workflow.status().next == 340).await;
-        wait_until("it is tried", || {
+        wait_until("all are read", || workflow.status().next == 340).await;
+        wait_until("a write is attempted", || {
             !is_down || workflow.flows()[0].breaker != BreakerState::Closed
         })
         .await;
         sink.set_down(false);
         sink.set_paused(false);
-        wait_until("all is written", || sink.count() == 340).await;
+        wait_until("all are written", || sink.count() == 340).await;
         let batches = sink.state.batches.lock().unwrap().clone();
         let mut ends = Vec::new();
         batches.iter().fold(0, |sum, count| {
@@ -291,7 +291,7 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
         .start(scripted_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("it has taken them", || sink.count() == 5).await;
+    wait_until("the sink accepts them", || sink.count() == 5).await;
     assert_eq!(source.acknowledged(), None);
     wait_until("its flush confirms them", || {
         source.acknowledged() == Some(position_at(5))
@@ -303,7 +303,7 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
         numbered_messages(7).split_off(5),
         position_at(7),
     ));
-    wait_until("it has taken more", || sink.count() == 7).await;
+    wait_until("the sink accepts more", || sink.count() == 7).await;
     sink.state
         .failures
         .lock()
@@ -313,7 +313,7 @@ async fn i3_deferred_confirmation_waits_for_flush_and_redelivers_after_failure()
         numbered_messages(8).split_off(7),
         position_at(8),
     ));
-    wait_until("all is confirmed", || {
+    wait_until("all are acknowledged", || {
         source.acknowledged() == Some(position_at(8))
     })
     .await;
@@ -347,7 +347,7 @@ async fn i3_partially_accepted_batch_is_redelivered_when_sink_loses_it() {
         .start(scripted_plan(&source, &sink))
         .await
         .unwrap();
-    wait_until("all is confirmed", || {
+    wait_until("all are acknowledged", || {
         source.acknowledged() == Some(position_at(3))
     })
     .await;
@@ -386,7 +386,7 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
     ]);
     let plan = scripted_plan(&source, &sink);
     let running = engine(Some(&log)).start(plan.clone()).await.unwrap();
-    wait_until("it goes on behind it", || {
+    wait_until("reading resumes after it", || {
         source.acknowledged() == Some(position_at(4))
     })
     .await;
@@ -400,7 +400,10 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
         dead_letter.reason
     );
     assert!(dead_letter.is_lost(), "there is nothing to replay");
-    wait_until("it is shown", || running.source_report().warning.is_some()).await;
+    wait_until("the gauge is shown", || {
+        running.source_report().warning.is_some()
+    })
+    .await;
     running.drain(Duration::from_secs(5)).await;
 
     let source = ScriptedSource::new([source_batch(messages, position_at(3))]);
@@ -413,7 +416,7 @@ async fn i3_oversized_row_is_dead_lettered_and_source_continues() {
     let WorkflowOutcome::Failed { error } =
         engine(Some(&log)).start(stops).await.unwrap().ended().await
     else {
-        panic!("it goes on");
+        panic!("expected a failure");
     };
     assert!(
         error.contains("a row of `orders`") && error.contains("`on_oversized: dead_letter`"),
@@ -449,9 +452,9 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
         .await
         .unwrap();
     let WorkflowOutcome::Failed { error } = stops.ended().await else {
-        panic!("it goes on");
+        panic!("expected a failure");
     };
-    assert_eq!(sink.ids(), ["0"], "what came before it is written");
+    assert_eq!(sink.ids(), ["0"], "earlier messages are written");
     assert!(
         error.contains("truncate of `orders`") && error.contains("on_table_event: ignore"),
         "{error}"
@@ -462,7 +465,7 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
     plan.id = "ignores".into();
     set_step_option(&mut plan, "sink", ("on_table_event", "ignore"));
     let ignores = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it passes it", || {
+    wait_until("it is skipped", || {
         source.acknowledged() == Some(position_at(2))
     })
     .await;
@@ -485,7 +488,7 @@ async fn truncate_stops_workflow_if_sink_does_not_support_it() {
         crate::kit::edge("big", "to-out", ""),
     ];
     let follows = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("it has it", || sink.count() == 2).await;
+    wait_until("the sink has it", || sink.count() == 2).await;
     assert_eq!(
         sink.state.written.lock().unwrap()[1]
             .table_event()
@@ -584,7 +587,7 @@ async fn long_read_is_not_interrupted_if_source_reports_nothing() {
     plan.buffer = crate::kit::RING;
     let workflow = engine(None).start(plan).await.unwrap();
     assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
-    assert_eq!(*source.0.lock().unwrap(), 1, "each read was begun once");
+    assert_eq!(*source.0.lock().unwrap(), 1, "each read was started once");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -596,7 +599,7 @@ async fn running_source_accepts_commands_and_reports_status() {
     let command = SourceCommand::snapshot(vec!["public.orders".into()]);
     workflow.command_source(command.clone()).await.unwrap();
     assert_eq!(source.commands.lock().unwrap().first(), Some(&command));
-    wait_until("it is shown", || {
+    wait_until("the gauge is shown", || {
         workflow.source_report().gauges == [SourceGauge::new("asked", 1.0)]
     })
     .await;

@@ -101,14 +101,14 @@ async fn messages_read_by_lagging_sinks_are_counted_once() {
         let plan = shared_step_plan([("a", &a), ("b", &b)]);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
         submit(&workflow, &numbered_messages(20_000)).await;
-        wait_until("who is down lags", || {
+        wait_until("failing sinks lag", || {
             let sinks = workflow.status().sinks;
             sinks[1].lagging && (sinks[0].lagging || !both_down)
         })
         .await;
         a.set_down(false);
         b.set_down(false);
-        wait_until("both have all", || {
+        wait_until("both sinks catch up", || {
             a.count() == 20_000 && b.count() == 20_000
         })
         .await;
@@ -129,7 +129,7 @@ async fn full_tap_counts_drops_without_blocking_delivery() {
     let tap = workflow.tap("known-to-a-", None).unwrap();
     let messages = numbered_messages(5_000);
     submit(&workflow, &messages).await;
-    wait_until("the sinks have all", || {
+    wait_until("the sinks catch up", || {
         a.count() == 5_000 && b.count() == 5_000
     })
     .await;
@@ -144,7 +144,7 @@ async fn full_tap_counts_drops_without_blocking_delivery() {
 
     // Draining the tap frees its capacity.
     submit(&workflow, &messages[..1]).await;
-    wait_until("one more has come", || a.count() == 5_001).await;
+    wait_until("one more arrives", || a.count() == 5_001).await;
     let sample = tap.take();
     assert_eq!(sample.messages[0].number, 5_001);
     assert_eq!((sample.seen, sample.dropped), (5_001, 4_995));
@@ -162,7 +162,7 @@ async fn tap_filters_by_text_and_truncates_large_payloads() {
     submit(&workflow, &numbered_messages(100)).await;
     let payload = format!("{{\"n\":1,\"text\":\"{}\"}}", "x".repeat(1 << 19));
     submit(&workflow, &[Message::new("long", payload.clone())]).await;
-    wait_until("all has come", || a.count() == 101).await;
+    wait_until("all are delivered", || a.count() == 101).await;
     let take_previews = |tap: &LiveTap| {
         let messages = tap.take().messages.into_iter();
         let messages = messages.map(|tapped| (tapped.number, tapped.message));
@@ -190,7 +190,7 @@ async fn tapped_message_has_sequence_number_and_original_form() {
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     let taps = ["known-signed-", "signed-to-a-"].map(|edge| workflow.tap(edge, None).unwrap());
     submit(&workflow, &numbered_messages(3)).await;
-    wait_until("all has come", || a.count() == 3).await;
+    wait_until("all are delivered", || a.count() == 3).await;
     let last = workflow.status().next - 1;
     let [before, after] = taps.map(|tap| tap.take().messages.remove(2));
     assert_eq!((before.seq, after.seq), (last, last));

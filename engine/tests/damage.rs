@@ -48,7 +48,7 @@ async fn write_corrupted_backlog(dir: &Path, victim: u64) {
             return;
         }
     }
-    panic!("message {victim} is in no file");
+    panic!("message {victim} is not in any file");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,7 +70,7 @@ async fn i6_corrupt_message_is_dead_lettered_and_others_are_delivered() {
         .filter(|number| *number != 500)
         .map(|number| number.to_string())
         .collect();
-    assert_eq!(a.ids(), expected, "in order, without the one that is lost");
+    assert_eq!(a.ids(), expected, "in order, minus the lost message");
     assert_eq!(b.ids(), expected);
 
     let dlq = workflow.dead_letters().unwrap();

@@ -110,7 +110,7 @@ async fn i3_dead_letters_outlast_sink_outage_and_are_mirrored_on_drain() {
     let setup = DeadLetterSinkFixture::new(3);
     setup.dlq_sink.set_down(true);
     let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
-    wait_until("the status says it", || {
+    wait_until("the status reports it", || {
         let reason = workflow.status().reason.unwrap_or_default();
         reason.starts_with("dead-letter sink `letters`: the other side is gone")
     })
@@ -175,11 +175,11 @@ async fn assert_takeover_precedes_new_messages(terms: SinkCapabilities) {
     };
     let other_log = open_log(second.path());
     let workflow = engine(Some(&other_log)).start(other.plan()).await.unwrap();
-    wait_until("all is written", || setup.sink.count() == 301).await;
+    wait_until("all are written", || setup.sink.count() == 301).await;
     let ids = setup.sink.ids();
     let expected = (0..300).map(|n| n.to_string()).chain(["new".to_owned()]);
     assert_eq!(ids, expected.collect::<Vec<_>>());
-    wait_until("its own copies are gone", || {
+    wait_until("the local copies are gone", || {
         setup.states() == ["taken"; 300]
     })
     .await;
@@ -188,7 +188,7 @@ async fn assert_takeover_precedes_new_messages(terms: SinkCapabilities) {
     // When the first node returns, it releases the dead letters that were taken over and writes
     // nothing twice.
     let workflow = engine(Some(&log)).start(setup.plan()).await.unwrap();
-    wait_until("nothing is open", || {
+    wait_until("the DLQ is empty", || {
         workflow.status().dead_letters == Some(0)
     })
     .await;

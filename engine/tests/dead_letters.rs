@@ -102,7 +102,7 @@ async fn failing_step_dead_letters_only_for_its_downstream_sinks() {
         .submit(vec![Message::new("1", "not json"), Message::new("2", "{}")])
         .await
         .unwrap();
-    wait_until("both are through", || {
+    wait_until("both are delivered", || {
         untouched.count() == 2 && mapped.count() == 1
     })
     .await;
@@ -141,9 +141,9 @@ async fn dead_letters_survive_restart_and_can_be_discarded_or_replayed_offline()
         assert_eq!(dlq.discard(&[1]).await.unwrap(), 1);
         assert_eq!(dlq.get(1).unwrap().state, DeadLetterState::Discarded);
         assert_eq!(dlq.replay_offline(&[0]).await.unwrap(), 1);
-        assert!(dlq.discard(&[0]).await.is_err(), "it is replayed already");
+        assert!(dlq.discard(&[0]).await.is_err(), "it was already replayed");
         assert!(dlq.get(9).is_err());
-        assert_eq!(dlq.bounds().0, 2, "a prefix without open ones is trimmed");
+        assert_eq!(dlq.bounds().0, 2, "the resolved prefix is trimmed");
         log.close().unwrap();
     }
     let log = open_log(dir.path());

@@ -89,10 +89,10 @@ async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
     for chunk in numbered_messages(20_000).chunks(500) {
         ingress.submit(chunk.to_vec()).await.unwrap();
     }
-    wait_until("the healthy sink has all", || fast.count() == 20_000).await;
+    wait_until("the healthy sink catches up", || fast.count() == 20_000).await;
     let status = workflow.status();
     assert!(status.sinks[1].lagging, "{status:?}");
-    let problem = status.sinks[1].trouble.as_ref().expect("it fails");
+    let problem = status.sinks[1].trouble.as_ref().expect("a sink error");
     assert!(problem.reason.contains("gone"), "{problem:?}");
     assert!(
         problem.failures > 0 && problem.since_ms <= problem.latest_ms,
@@ -102,7 +102,7 @@ async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
     assert_eq!(status.buffered, 20_000);
     dead.set_down(false);
     wait_until("the dead sink has caught up", || dead.count() == 20_000).await;
-    wait_until("it has joined again", || {
+    wait_until("it is no longer lagging", || {
         !workflow.status().sinks[1].lagging
     })
     .await;
@@ -110,7 +110,7 @@ async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
         .submit(vec![Message::new("last", "{}")])
         .await
         .unwrap();
-    wait_until("both have the last", || {
+    wait_until("both get the last message", || {
         fast.count() == 20_001 && dead.count() == 20_001
     })
     .await;
@@ -334,7 +334,7 @@ async fn sink_unreachable_at_startup_blocks_no_other_sink() {
     .await;
     let status = workflow.status();
     assert_eq!(status.state, WorkflowRunState::Running);
-    let problem = status.sinks[0].trouble.as_ref().expect("it fails");
+    let problem = status.sinks[0].trouble.as_ref().expect("a sink error");
     assert!(problem.reason.contains("probe fails"), "{problem:?}");
     assert_eq!(status.sinks[0].backlog, 3000);
     assert_eq!(down.count(), 0);
@@ -347,7 +347,7 @@ async fn sink_unreachable_at_startup_blocks_no_other_sink() {
         .await
         .unwrap();
     wait_until("the other one has caught up", || down.count() == 3000).await;
-    wait_until("nothing waits", || workflow.status().buffered == 0).await;
+    wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
     assert_eq!(healthy.count(), 3000);
 }
 
@@ -361,12 +361,12 @@ async fn skips_messages_already_committed_by_transactional_sink() {
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     plan.buffer = RING;
     let workflow = engine.start(plan.clone()).await.unwrap();
-    wait_until("all is acknowledged", || source.acknowledged() == 5).await;
+    wait_until("all are acknowledged", || source.acknowledged() == 5).await;
     workflow.drain(Duration::from_secs(10)).await;
     let offset = sink.state.offsets.lock().unwrap().last().cloned().unwrap();
     let generation = offset
         .position
-        .expect("a token carries the position")
+        .expect("the offset includes the position")
         .generation();
 
     // The sink committed up to 8 before a crash, but the stored checkpoint is at 5.
@@ -379,7 +379,7 @@ async fn skips_messages_already_committed_by_transactional_sink() {
     };
     *sink.state.committed.lock().unwrap() = vec![row(generation, "gone"), row(7, "other")];
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("all is acknowledged", || source.acknowledged() == 10).await;
+    wait_until("all are acknowledged", || source.acknowledged() == 10).await;
     workflow.drain(Duration::from_secs(10)).await;
     assert_eq!(sink.ids(), ["0", "1", "2", "3", "4", "8", "9"]);
 }

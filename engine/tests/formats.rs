@@ -81,7 +81,7 @@ async fn malformed_row_is_fixed_and_replayed_without_blocking_others() {
     let workflow = start_running(&engine(Some(&log)), plan).await;
     submit(&workflow, "a", "id;name\n1;Ann\n2;Ben;Bo\n3;Cyd\n").await;
     submit(&workflow, "b", "id;name\n4;Dan\n").await;
-    wait_until("the others are there", || sink.count() == 3).await;
+    wait_until("the others are delivered", || sink.count() == 3).await;
     let others = [
         ("a/0", r#"{"id":"1","name":"Ann"}"#),
         ("a/2", r#"{"id":"3","name":"Cyd"}"#),
@@ -99,7 +99,7 @@ async fn malformed_row_is_fixed_and_replayed_without_blocking_others() {
     assert_eq!(*broken.message.payload.bytes(), payload[..]);
     let fixed = r#"{"id":"2","name":"Ben;Bo"}"#;
     workflow.replay_as(0, fixed.into()).await.unwrap();
-    wait_until("it is there", || sink.count() == 4).await;
+    wait_until("it is delivered", || sink.count() == 4).await;
     assert_eq!(written(&sink)[3], pairs(&[("a/1", fixed)])[0]);
 }
 
@@ -123,7 +123,7 @@ async fn dead_letters_more_malformed_rows_than_fit_in_one_log_batch() {
         workflow.status().dead_letters == Some(2000)
     })
     .await;
-    wait_until("the others are there", || sink.count() == 4000).await;
+    wait_until("the others are delivered", || sink.count() == 4000).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,7 +141,7 @@ async fn undecodable_body_is_kept_verbatim_and_decoded_after_fix() {
     assert_eq!(*entry.message.payload.bytes(), *body.as_bytes());
     let fixed = r#"{"orders": [{"n": 1.10}, {"n": 2}]}"#;
     workflow.replay_as(0, fixed.into()).await.unwrap();
-    wait_until("both are there", || sink.count() == 2).await;
+    wait_until("both are delivered", || sink.count() == 2).await;
     let both = [("a/0", r#"{"n":1.10}"#), ("a/1", r#"{"n":2}"#)];
     assert_eq!(written(&sink), pairs(&both));
 }
@@ -170,7 +170,7 @@ async fn backlog_uses_format_settings_in_effect_at_ingest() {
     let workflow = start_running(&engine, after).await;
     submit(&workflow, "b", "1,x\n").await;
     sink.set_down(false);
-    wait_until("all are there", || sink.count() == 3).await;
+    wait_until("all are delivered", || sink.count() == 3).await;
     let all = [("a/0", "x,1"), ("a/1", "y,2"), ("b", r#"{"line":"1,x"}"#)];
     assert_eq!(written(&sink), pairs(&all));
 }
@@ -189,15 +189,18 @@ async fn encoding_failure_dead_letters_only_for_that_sink() {
     let workflow = start_running(&engine(Some(&log)), plan).await;
     submit(&workflow, "a", "no JSON").await;
     submit(&workflow, "b", r#"{"text": "=1+1, \"x\"", "n": 0.10}"#).await;
-    wait_until("both go on", || archive.count() == 2 && table.count() == 1).await;
+    wait_until("both sinks continue", || {
+        archive.count() == 2 && table.count() == 1
+    })
+    .await;
     assert_eq!(written(&table), pairs(&[("b", r#"0.10,"'=1+1, ""x""""#)]));
     let entry = wait_for_dead_letter(&workflow, 0).await;
     assert_eq!(entry.origin, DeadLetterOrigin::Node("to-table".into()));
     assert_eq!(entry.sinks, ["table"]);
     workflow.replay_as(0, r#"{"n":1}"#.into()).await.unwrap();
-    wait_until("it is there", || table.count() == 2).await;
+    wait_until("it is delivered", || table.count() == 2).await;
     assert_eq!(written(&table)[1], pairs(&[("a", "1,")])[0]);
-    assert_eq!(archive.count(), 2, "that one had it");
+    assert_eq!(archive.count(), 2, "not resent to archive");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -220,7 +223,7 @@ async fn rows_rejected_by_step_or_sink_are_dead_lettered_individually() {
         _ => format!("{{\"n\":{n}}}\n"),
     });
     submit(&workflow, "a", lines.collect::<String>()).await;
-    wait_until("the others are there", || sink.count() == 248).await;
+    wait_until("the others are delivered", || sink.count() == 248).await;
     let mut ids = Vec::new();
     for seq in 0..2 {
         ids.push(
@@ -235,7 +238,7 @@ async fn rows_rejected_by_step_or_sink_are_dead_lettered_individually() {
     sink.set_responder(|_| WriteAction::Write);
     workflow.replay_as(0, r#"{"n":3}"#.into()).await.unwrap();
     workflow.replay(&[1]).await.unwrap();
-    wait_until("all are there", || sink.count() == 250).await;
+    wait_until("all are delivered", || sink.count() == 250).await;
     let last = [
         ("a/3", r#"{"n":3,"seen":true}"#),
         ("a/7", r#"{"n":7,"seen":true}"#),

@@ -108,7 +108,7 @@ async fn i13_sink_panic_fails_only_its_workflow_and_loses_nothing() {
     let buggy = MemorySink::new().with_responder(|_| panic!("a bug"));
     let workflow = start("w", &source, &buggy).await.unwrap();
     assert_panicked(&workflow.ended().await, "sink `out`");
-    wait_until("the other runs", || {
+    wait_until("the other one is running", || {
         other.state() == WorkflowRunState::Running
     })
     .await;

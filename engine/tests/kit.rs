@@ -27,7 +27,7 @@ pub(crate) type OpenFuture<'a, T> =
 pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
     while !condition() {
-        assert!(tokio::time::Instant::now() < deadline, "never held: {what}");
+        assert!(tokio::time::Instant::now() < deadline, "timed out: {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }

@@ -139,7 +139,7 @@ async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
         // Changing the number of lanes does not affect the guarantee.
         let plan = sharded_plan(&source, &sink, "key", 3);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        wait_until("all is acknowledged", || source.acknowledged() == 5000).await;
+        wait_until("all are acknowledged", || source.acknowledged() == 5000).await;
         let mut seen = BTreeSet::new();
         for (key, after) in written_by_key(&sink) {
             let before = before.get(&key).cloned().unwrap_or_default();
@@ -178,7 +178,7 @@ async fn i9_stuck_key_blocks_other_lanes_only_at_lead_limit() {
     });
     let plan = sharded_plan(&source, &sink, "key", 8);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    wait_until("the others are at the bound", || {
+    wait_until("the others reach the lead limit", || {
         highest.load(Ordering::SeqCst) > MAX_LEAD - 4096 - 200
     })
     .await;

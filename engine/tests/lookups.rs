@@ -115,7 +115,7 @@ async fn i4_lookups_are_batched_per_chunk_and_order_is_preserved() {
     let (doubles, sink) = (DoublingLookup::default(), MemorySink::new());
     let workflow = start_running(&engine(Some(&log)), chained_lookup_plan(&doubles, &sink)).await;
     submit(&workflow, (0..300).map(|n| json!(n % 100 + 200))).await;
-    wait_until("all are there", || sink.count() == 300).await;
+    wait_until("all are delivered", || sink.count() == 300).await;
     let expected: Vec<String> = (0..300).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
     assert_eq!(
@@ -124,11 +124,7 @@ async fn i4_lookups_are_batched_per_chunk_and_order_is_preserved() {
     );
     let requested = doubles.0.requests.lock().unwrap().clone();
     let sizes: Vec<usize> = requested.iter().map(Vec::len).collect();
-    assert_eq!(
-        sizes,
-        [100, 100],
-        "one question for each node, and no key twice"
-    );
+    assert_eq!(sizes, [100, 100], "one query per step, no duplicate keys");
     // Evaluations that were discarded while lookups were pending are not counted.
     let nodes = workflow.counts().nodes;
     let processed: Vec<u64> = nodes.iter().map(|node| node.processed).collect();
@@ -147,7 +143,7 @@ async fn lookup_outage_is_waited_out_without_dead_letters() {
         let reason = workflow.status().reason.unwrap_or_default();
         reason.contains(text)
     };
-    wait_until("it says why", || {
+    wait_until("the cause is shown", || {
         reason_contains(
             "step `once` cannot get a response from source `doubles` yet: the database is away",
         )
@@ -155,14 +151,14 @@ async fn lookup_outage_is_waited_out_without_dead_letters() {
     .await;
     doubles.0.is_misconfigured.store(true, SeqCst);
     doubles.0.is_down.store(false, SeqCst);
-    wait_until("it says what to do", || {
+    wait_until("the fix is suggested", || {
         reason_contains("no such table: doubles; to fix it: correct `table`")
     })
     .await;
     doubles.0.is_misconfigured.store(false, SeqCst);
-    wait_until("all are there", || sink.count() == 10).await;
+    wait_until("all are delivered", || sink.count() == 10).await;
     assert_eq!(workflow.status().dead_letters, Some(0));
-    wait_until("it says nothing more", || {
+    wait_until("the reason is cleared", || {
         workflow.status().reason.is_none()
     })
     .await;
@@ -179,7 +175,7 @@ async fn rejected_key_fails_only_its_message() {
         [json!(1), json!("x"), json!(2_000_000)].into_iter(),
     )
     .await;
-    wait_until("the others are there", || sink.count() == 2).await;
+    wait_until("the others are delivered", || sink.count() == 2).await;
     assert_eq!(sink.ids(), ["0", "2"]);
     assert_eq!(
         *sink.payloads()[1],

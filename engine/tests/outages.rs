@@ -56,7 +56,7 @@ async fn i3_outage_opens_circuit_breaker_and_small_batch_closes_it() {
     for gauge in gauges {
         assert!(
             !text.contains(&format!("hermod_engine_{gauge}{{")),
-            "{gauge} of what is gone"
+            "stale gauge {gauge}"
         );
     }
 }

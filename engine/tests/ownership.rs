@@ -110,11 +110,14 @@ async fn i2_source_is_acknowledged_only_after_store_has_position() {
             .start_owned(plan, store.ownership(100, 100))
             .await
             .unwrap();
-        wait_until("all is delivered", || sink.count() == 50).await;
-        wait_until("the log has the cursor", || workflow.status().buffered == 0).await;
+        wait_until("all are delivered", || sink.count() == 50).await;
+        wait_until("the cursor is in the log", || {
+            workflow.status().buffered == 0
+        })
+        .await;
         assert_eq!(source.acknowledged(), 0, "{level:?}");
         store.is_down.store(false, Ordering::SeqCst);
-        wait_until("the source has heard", || source.acknowledged() == 50).await;
+        wait_until("the source is acknowledged", || source.acknowledged() == 50).await;
         assert_eq!(store.index(), Some(50));
     }
 }
@@ -133,7 +136,7 @@ async fn new_owner_resumes_from_stored_position_in_same_generation() {
             .start_owned(plan.clone(), store.ownership(100, 100))
             .await
             .unwrap();
-        wait_until("the store has the end", || store.index() == Some(20)).await;
+        wait_until("the last position is stored", || store.index() == Some(20)).await;
         workflow.abort();
         workflow.ended().await;
 
@@ -234,7 +237,7 @@ async fn i1_fenced_durable_buffer_is_orphaned_and_drained_alongside_new_one() {
         .submit(numbered_messages(35).into_iter().skip(30).collect())
         .await
         .unwrap();
-    wait_until("what is new arrives", || sink.count() == 5).await;
+    wait_until("new messages arrive", || sink.count() == 5).await;
     let orphaned: Vec<_> = engine
         .backlogs()
         .into_iter()
@@ -255,7 +258,7 @@ async fn i1_fenced_durable_buffer_is_orphaned_and_drained_alongside_new_one() {
     assert_eq!(workflow.status().state, WorkflowRunState::Running);
     engine.discard_orphaned(&orphaned[0].scope).await.unwrap();
     assert_eq!(engine.backlogs().len(), 1, "only the buffer in use is left");
-    assert_eq!(engine.workflows().len(), 1, "a drain is no workflow");
+    assert_eq!(engine.workflows().len(), 1, "a drain is not a workflow");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -267,7 +270,7 @@ async fn former_owner_orphans_its_buffer() {
     assert_eq!(
         unchanged,
         FencedBufferOutcome::Nothing,
-        "nobody has overtaken it"
+        "it has not been fenced"
     );
     let outcome = engine.retire_if_fenced("w", "s1", 150).await.unwrap();
     assert!(matches!(&outcome, FencedBufferOutcome::Stranded(backlog) if backlog.messages() == 3));
@@ -298,7 +301,7 @@ async fn fenced_buffer_at_level_delivered_is_discarded_and_reread() {
         .start_owned(first, store.ownership(100, 100))
         .await
         .unwrap();
-    wait_until("all is buffered", || workflow.status().next == 10).await;
+    wait_until("all are buffered", || workflow.status().next == 10).await;
     workflow.abort();
     workflow.ended().await;
     // The other node reached position 4.
@@ -327,7 +330,7 @@ async fn operator_state_is_checkpointed_with_position_unless_too_large() {
         .start_owned(plan.clone(), store.ownership(100, 100))
         .await
         .unwrap();
-    wait_until("the store has three", || store.remembered().is_some()).await;
+    wait_until("the state is stored", || store.remembered().is_some()).await;
     assert_eq!(store.index(), Some(3));
     assert_eq!(source.acknowledged(), 3);
 
@@ -361,7 +364,10 @@ async fn checkpoint_keeps_positions_of_partitions_idle_since_restart() {
             .start_owned(plan, store.ownership(epoch, 100))
             .await
             .unwrap();
-        wait_until("the source has heard", || source.acknowledged().is_some()).await;
+        wait_until("the source is acknowledged", || {
+            source.acknowledged().is_some()
+        })
+        .await;
         workflow.drain(Duration::from_secs(5)).await;
     }
     let position = store.ownership(300, 300).position.unwrap();

@@ -140,7 +140,7 @@ async fn i3_concurrent_replays_of_one_dead_letter_succeed_once() {
     assert_eq!(done, 20);
     sink.set_responder(|_| WriteAction::Write);
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("nothing waits", || workflow.status().buffered == 0).await;
+    wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
     let mut ids: Vec<u64> = sink.ids().iter().map(|id| id.parse().unwrap()).collect();
     ids.sort_unstable();
     assert_eq!(ids, (0..20).collect::<Vec<_>>());
@@ -230,7 +230,7 @@ async fn i3_fenced_buffer_at_level_delivered_keeps_only_replays() {
     sink.set_responder(|_| WriteAction::Write);
     let drain = engine.drain_orphaned(plan, &backlog.scope, 300).await;
     assert_eq!(drain.unwrap().ended().await, WorkflowOutcome::Completed);
-    assert_eq!(sink.ids(), ["0"], "the source has all else");
+    assert_eq!(sink.ids(), ["0"], "the rest is still in the source");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -38,7 +38,7 @@ async fn i1_acknowledged_messages_are_delivered_after_abort() {
     wait_until("all are delivered", || sink.count() == 100).await;
     let expected: Vec<String> = (0..100).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
-    wait_until("nothing waits any more", || workflow.status().buffered == 0).await;
+    wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +69,7 @@ async fn i5_each_start_increases_epoch_in_committed_offsets() {
         assert_eq!(
             (offset.first, offset.last),
             (round, round),
-            "one buffer goes on counting"
+            "offsets continue across restarts"
         );
         epochs.push(offset.epoch);
         workflow.drain(Duration::from_secs(10)).await;
@@ -91,7 +91,7 @@ async fn rereadable_source_resumes_after_stored_position() {
                 plan.buffer = RING;
             }
             let workflow = engine.start(plan).await.unwrap();
-            wait_until("all is acknowledged", || {
+            wait_until("all are acknowledged", || {
                 source.acknowledged() == 50 * round
             })
             .await;
@@ -124,7 +124,7 @@ async fn removing_sink_with_backlog_needs_confirmation_and_new_sink_starts_at_en
         .submit(numbered_messages(7))
         .await
         .unwrap();
-    wait_until("one has all", || kept.count() == 7).await;
+    wait_until("one sink gets all", || kept.count() == 7).await;
     workflow.drain(Duration::from_millis(100)).await;
 
     let new = MemorySink::new();

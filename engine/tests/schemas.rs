@@ -54,7 +54,7 @@ async fn schema_violation_is_dead_lettered_once_and_others_are_delivered() {
         ],
     )
     .await;
-    wait_until("the others are there", || {
+    wait_until("the others are delivered", || {
         first.count() == 2 && second.count() == 2
     })
     .await;
@@ -78,12 +78,15 @@ async fn schema_violation_is_dead_lettered_once_and_others_are_delivered() {
     );
     // A replayed message that still violates the schema is dead-lettered again.
     workflow.replay(&[0]).await.unwrap();
-    wait_until("it is one again", || dlq.get(2).is_ok()).await;
+    wait_until("it is back in the DLQ", || dlq.get(2).is_ok()).await;
     workflow
         .replay_as(2, r#"{"total": 2}"#.into())
         .await
         .unwrap();
-    wait_until("it is there", || first.count() == 3 && second.count() == 3).await;
+    wait_until("it is delivered", || {
+        first.count() == 3 && second.count() == 3
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,16 +107,16 @@ async fn halt_stops_before_violation_until_schema_is_fixed() {
     )
     .await;
     let WorkflowOutcome::Failed { error } = workflow.ended().await else {
-        panic!("it goes on");
+        panic!("expected a failure");
     };
     assert!(
         error.contains("message `2`") && error.contains("`/total`"),
         "{error}"
     );
-    assert_eq!(sink.ids(), ["1"], "what came before it is written");
+    assert_eq!(sink.ids(), ["1"], "earlier messages are written");
     let plan = plan_with_schema(&[("a", &sink)], schema("double", "halt"));
     let workflow = engine.start(plan).await.unwrap();
-    wait_until("all are there", || sink.count() == 3).await;
+    wait_until("all are delivered", || sink.count() == 3).await;
     assert_eq!(sink.ids(), ["1", "2", "3"]);
     assert_eq!(workflow.status().dead_letters, Some(0));
 }
@@ -130,7 +133,7 @@ async fn accept_annotates_violation_and_keeps_payload() {
         &[("1", r#"{"total":1}"#), ("2", r#"{ "total": 2.50 }"#)],
     )
     .await;
-    wait_until("both are there", || sink.count() == 2).await;
+    wait_until("both are delivered", || sink.count() == 2).await;
     let written = sink.state.written.lock().unwrap().clone();
     let violations = written.iter().map(|message| {
         message
@@ -163,7 +166,7 @@ async fn deletes_skip_schema_validation() {
         .submit(vec![delete])
         .await
         .unwrap();
-    wait_until("it is there", || sink.count() == 1).await;
+    wait_until("it is delivered", || sink.count() == 1).await;
 }
 
 #[test]

@@ -92,7 +92,7 @@ async fn w12_window_counts_each_message_once_across_repeated_crashes() {
     let last = vec![Message::new("last", last)];
     // This event time is a day after the others, but still before the system clock.
     workflow.ingress().unwrap().submit(last).await.unwrap();
-    wait_until("all windows are let out", || {
+    wait_until("all windows are emitted", || {
         results(&sink).len() == expected.len()
     })
     .await;
@@ -132,11 +132,11 @@ async fn w13_redelivered_message_is_not_its_own_duplicate() {
             .await
             .unwrap();
         let is_failing = || workflow.status().sinks[0].trouble.is_some();
-        wait_until("the sink was asked", || round > 0 || is_failing()).await;
+        wait_until("a write was attempted", || round > 0 || is_failing()).await;
         if round == 2 {
             sink.set_down(false);
             wait_until("it is written", || sink.count() > 0).await;
-            wait_until("nothing waits any more", || workflow.status().buffered == 0).await;
+            wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
         }
         workflow.abort();
         workflow.ended().await;
@@ -204,7 +204,7 @@ async fn approved_message_resumes_after_approve_step() {
         .collect();
     workflow.ingress().unwrap().submit(messages).await.unwrap();
     let dlq = workflow.dead_letters().unwrap();
-    wait_until("all wait", || dlq.count() == 3).await;
+    wait_until("all are in the DLQ", || dlq.count() == 3).await;
     let pending = dlq.list(0, 10).unwrap();
     assert_eq!(
         (&*pending[0].kind, &*pending[0].reason),
@@ -212,7 +212,7 @@ async fn approved_message_resumes_after_approve_step() {
     );
     dlq.discard(&[pending[0].seq]).await.unwrap();
     workflow.replay(&[pending[2].seq]).await.unwrap();
-    wait_until("it goes on", || sink.count() == 1).await;
+    wait_until("delivery continues", || sink.count() == 1).await;
     assert_eq!(sink.payloads(), [r#"{"nth":3}"#]);
     workflow.drain(Duration::from_secs(10)).await;
 }
@@ -241,8 +241,8 @@ async fn open_window_is_emitted_when_source_ends_right_after_restart() {
     });
     let plan = finite_plan(&source, &sink, "aggregate", &config);
     let workflow = engine(Some(&log)).start(plan.clone()).await.unwrap();
-    wait_until("the node has it", || source.acknowledged() == 1).await;
-    wait_until("nothing waits", || workflow.status().buffered == 0).await;
+    wait_until("the step receives it", || source.acknowledged() == 1).await;
+    wait_until("the buffer is empty", || workflow.status().buffered == 0).await;
     workflow.abort();
     workflow.ended().await;
     drop(source.finite());
@@ -285,7 +285,7 @@ async fn i9_collect_emits_list_before_it_outgrows_log_limit() {
             .await
             .unwrap();
     }
-    wait_until("two lists are written", || sink.count() == 2).await;
+    wait_until("two arrays are written", || sink.count() == 2).await;
     let lengths = results(&sink).into_values();
     let lengths = lengths.map(|value| value["all"].as_array().unwrap().len());
     // The remaining messages wait for more to arrive.

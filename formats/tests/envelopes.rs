@@ -51,7 +51,7 @@ fn debezium_change_round_trips_with_exact_numbers() {
         );
         let qualified_table = (&*change.database, &*change.schema, &*change.table);
         assert_eq!(qualified_table, ("shop", "public", "orders"));
-        assert_eq!(change.event_time_ms, Some(1000), "the change's own time");
+        assert_eq!(change.event_time_ms, Some(1000), "the change's event time");
 
         let reencoded = encode(&json!({"format": "debezium"}), change);
         let reencoded: Value = serde_json::from_slice(&reencoded.payload.bytes()).unwrap();
@@ -100,7 +100,7 @@ fn debezium_deletes_and_truncates_round_trip() {
         Some(&TableEvent::truncate(false, false))
     );
     let reencoded = encode(&settings, truncate);
-    assert_eq!(reencoded.table_event(), None, "the payload says it");
+    assert_eq!(reencoded.table_event(), None, "it is in the payload");
     assert!(text(&reencoded).contains(r#""op":"t""#));
 }
 

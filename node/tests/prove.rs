@@ -14,7 +14,7 @@ fn prove(arguments: &[&str]) -> std::process::Output {
 
 #[test]
 fn i1_acknowledged_messages_survive_repeated_kills() {
-    let dir = tempfile::tempdir().expect("a temporary directory can be made");
+    let dir = tempfile::tempdir().expect("failed to create a temp directory");
     let run_dir = dir.path().join("run");
     let output = prove(&[
         "--cycles",
@@ -22,7 +22,7 @@ fn i1_acknowledged_messages_survive_repeated_kills() {
         "--seed",
         "7",
         "--data-dir",
-        run_dir.to_str().expect("the path is text"),
+        run_dir.to_str().expect("non-UTF-8 path"),
     ]);
     let errors = String::from_utf8_lossy(&output.stderr);
     let report: Value = serde_json::from_slice(&output.stdout)
@@ -49,9 +49,9 @@ fn i1_acknowledged_messages_survive_repeated_kills() {
 
 #[test]
 fn prove_exits_with_error_code_and_no_report_when_it_cannot_run() {
-    let dir = tempfile::tempdir().expect("a temporary directory can be made");
-    std::fs::write(dir.path().join("something"), "").expect("a file can be made");
-    let output = prove(&["--data-dir", dir.path().to_str().expect("the path is text")]);
+    let dir = tempfile::tempdir().expect("failed to create a temp directory");
+    std::fs::write(dir.path().join("something"), "").expect("failed to create a file");
+    let output = prove(&["--data-dir", dir.path().to_str().expect("non-UTF-8 path")]);
     assert_eq!(output.status.code(), Some(1));
     assert!(output.stdout.is_empty());
     let errors = String::from_utf8_lossy(&output.stderr);

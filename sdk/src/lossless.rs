@@ -265,7 +265,7 @@ mod tests {
         );
         assert!(
             nests_too_deep("[{\"a\":".repeat(100).as_bytes()),
-            "what is cut off is deep as well"
+            "truncated input is also too deep"
         );
         let wide = format!("[{}[]]", "[],".repeat(1000));
         let quoted = format!("[\"{}\"]", "[".repeat(1000));

@@ -132,7 +132,7 @@ mod tests {
         assert_eq!(
             completed(json!({"type": "y"}), Some(stored)),
             json!({"type": "y", "config": {"a": true}}),
-            "of another type, it is new"
+            "a changed type counts as new"
         );
         let stored = json!({"type": "x", "config": {"a": false}});
         assert_eq!(

@@ -211,7 +211,7 @@ pub(super) async fn wait_until<F: Future<Output = bool>>(
 ) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while !condition().await {
-        assert!(Instant::now() < deadline, "in vain: {description}");
+        assert!(Instant::now() < deadline, "timed out: {description}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -24,7 +24,7 @@ async fn wait_until(description: &str, condition: impl Fn() -> bool) {
     while !condition() {
         assert!(
             Instant::now() < deadline,
-            "still waiting until {description}"
+            "timed out waiting until {description}"
         );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

@@ -243,7 +243,7 @@ fn packages() -> Vec<Value> {
         .args(["metadata", "--format-version=1", "--no-deps", "--offline"])
         .current_dir(root())
         .output()
-        .expect("cargo runs, since it runs this test");
+        .expect("failed to run cargo");
     assert!(
         output.status.success(),
         "{}",
@@ -327,7 +327,7 @@ fn dependency_table_is_acyclic() {
         for used in rule.allowed_dependencies {
             assert!(
                 table[used] > index,
-                "`{used}` stands below `{}`",
+                "`{used}` must be below `{}`",
                 rule.package
             );
         }
@@ -378,6 +378,6 @@ fn workspace_dependencies_state_a_reason_and_disable_default_features() {
             findings.push(line.to_owned());
         }
     }
-    assert!(lines > 10, "the table was found");
+    assert!(lines > 10, "table not found");
     assert_no_findings("lines without a reason or with default features", &findings);
 }

@@ -125,7 +125,7 @@ fn every_relative_link_resolves() {
             }
         }
     }
-    assert!(checked > 20, "links were found");
+    assert!(checked > 20, "too few links found");
     assert_no_findings("links that lead nowhere", &findings);
 }
 
@@ -219,6 +219,6 @@ fn message_path_table_names_existing_functions() {
             }
         }
     }
-    assert!(checked > 20, "functions were found");
+    assert!(checked > 20, "too few functions found");
     assert_no_findings("functions that are not where the book says", &findings);
 }

@@ -68,7 +68,7 @@ fn error_codes_and_pages_match() {
         .map(|path| path.file_stem().unwrap().to_string_lossy().into_owned())
         .filter(|name| name != "index")
         .collect();
-    assert!(!in_code.is_empty(), "error codes were found in the code");
+    assert!(!in_code.is_empty(), "no error codes found in the code");
     let without_page: Vec<_> = in_code.difference(&in_docs).cloned().collect();
     let without_code: Vec<_> = in_docs.difference(&in_code).cloned().collect();
     assert_no_findings("codes without a page in docs/errors", &without_page);
@@ -129,7 +129,7 @@ fn documented_metrics_match_the_code() {
         }
     }
     let in_docs = metrics_in(&read(&root().join("docs/monitoring.md")), '`');
-    assert!(in_code.len() > 10, "metrics were found in the code");
+    assert!(in_code.len() > 10, "too few metrics found in the code");
     let undocumented: Vec<_> = in_code.difference(&in_docs).cloned().collect();
     let nonexistent: Vec<_> = in_docs.difference(&in_code).cloned().collect();
     assert_no_findings("metrics that docs/monitoring.md lacks", &undocumented);

@@ -6,6 +6,9 @@ In a checkout of the release:
     RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Z unstable-options --output-format json' \\
         cargo doc --workspace --exclude hermod-node --lib --all-features --no-deps
     tests/public_api/record.py target/doc/hermod*.json > tests/public_api/releases/COMMIT.rs
+
+The crates of the connector families are internal. Only what `hermod_connectors` re-exports from
+them is recorded, under that path.
 """
 
 import json
@@ -19,6 +22,7 @@ from signature import Json, Printer, UnknownItem
 # Traits that only nightly Rust can name, or that a private field changes by accident.
 IGNORED_TRAITS = {"Freeze", "StructuralPartialEq", "UnsafeUnpin", "UnwindSafe", "RefUnwindSafe"}
 IGNORED_TRAITS |= {"Drop", "Unpin"}
+FAMILY_PREFIX = "hermod_connectors_"
 
 
 def exports(crate: Json, module: Json, prefix: str) -> Iterator[tuple[str, Any]]:
@@ -36,6 +40,16 @@ def exports(crate: Json, module: Json, prefix: str) -> Iterator[tuple[str, Any]]
             yield f"{prefix}::{name}", target_id
             if is_module:
                 yield from exports(crate, target, f"{prefix}::{name}")
+
+
+def definition(crate: Json, item_id: int, families: dict[str, Json]) -> tuple[Json, int]:
+    """Follows a re-export into the connector family that defines the item."""
+    entry = crate["paths"].get(str(item_id))
+    if entry is None or entry["path"][0] not in families:
+        return crate, item_id
+    family = families[entry["path"][0]]
+    ids = (key for key, other in family["paths"].items() if other["path"] == entry["path"])
+    return family, int(next(ids))
 
 
 def is_exhaustive(item: Json) -> bool:
@@ -154,12 +168,14 @@ def checks(printer: Printer, path: str, item: Json) -> Iterator[str]:
 
 
 def main(files: list[str]) -> None:
-    crates = [json.loads(Path(file).read_text()) for file in sorted(files)]
+    crates = {Path(file).stem: json.loads(Path(file).read_text()) for file in sorted(files)}
+    families = {name: crates.pop(name) for name in list(crates) if name.startswith(FAMILY_PREFIX)}
     exported = []
     public: dict[tuple[str, ...], str] = {}
-    for crate in crates:
-        root = crate["index"][str(crate["root"])]
-        for path, item_id in exports(crate, root, root["name"]):
+    for exporter in crates.values():
+        root = exporter["index"][str(exporter["root"])]
+        for path, exported_id in exports(exporter, root, root["name"]):
+            crate, item_id = definition(exporter, exported_id, families)
             exported.append((crate, path, item_id))
             if str(item_id) in crate["index"] and str(item_id) in crate["paths"]:
                 public.setdefault(tuple(crate["paths"][str(item_id)]["path"]), path)

@@ -235,7 +235,11 @@ mod tests {
 
         let mut allocated = active_segment(0);
         assert_eq!(allocated.padded_end(17 * KIB, 1024), 256 * KIB);
-        assert_eq!(allocated.padded_end(21 * KIB, 1024), 24 * KIB, "was used");
+        assert_eq!(
+            allocated.padded_end(21 * KIB, 1024),
+            24 * KIB,
+            "already padded"
+        );
         assert_eq!(allocated.padded_end(257 * KIB, 1024), 512 * KIB);
         let large = 200 << 10;
         assert_eq!(

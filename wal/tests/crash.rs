@@ -99,7 +99,7 @@ fn unsynced_group(payloads: [&[u8]; 3]) -> (SimDisk, PathBuf) {
     for payload in payloads {
         assert!(
             find(&image.content(&segment), payload).is_some(),
-            "one group"
+            "same commit group"
         );
     }
     (image, segment)

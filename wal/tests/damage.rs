@@ -106,7 +106,7 @@ fn i6_damaged_record_in_old_segment_is_reported_and_the_rest_is_served() {
     let log = disk.open_log(small_options()).unwrap();
     assert!(
         log.recovery().damage.is_empty(),
-        "an old segment is not read on opening"
+        "an old segment is not read on open"
     );
     let (served, damaged) = scan_stream(&log, "a");
     assert_eq!(damaged, [(n, n + 1, 2)]);
@@ -117,7 +117,7 @@ fn i6_damaged_record_in_old_segment_is_reported_and_the_rest_is_served() {
     assert_eq!(
         log.stats().damage,
         1,
-        "counted once, however often it is met"
+        "counted once, however often it is read"
     );
 }
 

@@ -46,11 +46,7 @@ fn dump_matches_what_the_log_serves() {
         let served: Vec<_> = served.map(StreamDumpItem::Record).collect();
         assert_eq!(dump_from(&dir, from), served, "from {from}");
     }
-    assert_eq!(
-        dump_from(&dir, 0).len(),
-        170,
-        "what was trimmed is passed over"
-    );
+    assert_eq!(dump_from(&dir, 0).len(), 170, "trimmed records are skipped");
     let mut seen = 0;
     let stop = |_| {
         seen += 1;

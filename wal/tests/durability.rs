@@ -15,7 +15,7 @@ use hermod_wal::{AppendError, Batch, LogOptions, LogWaitError, ReadVisibility, S
 fn wait_until(mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while !condition() {
-        assert!(Instant::now() < deadline, "waited in vain");
+        assert!(Instant::now() < deadline, "timed out");
         thread::yield_now();
     }
 }

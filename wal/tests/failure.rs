@@ -318,7 +318,7 @@ fn i8_small_quota_has_space_again_after_trim() {
             let has_space = log
                 .wait_for_capacity()
                 .wait_timeout(Duration::from_secs(20));
-            assert!(has_space, "{quota_mib} MiB, round {round}: no room again");
+            assert!(has_space, "{quota_mib} MiB, round {round}: space not freed");
             assert!(log.stats().disk_bytes <= quota, "{quota_mib} MiB");
         }
         append(&log, a, &[b"again"]);

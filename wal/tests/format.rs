@@ -16,7 +16,7 @@ fn golden_log() -> Vec<u8> {
     let mut attempts = (0..1000).map(|_| try_golden_log());
     attempts
         .find_map(|attempts| attempts)
-        .expect("the writer is awake once")
+        .expect("no attempt produced the log")
 }
 
 /// Returns `None` if the writer was asleep when a stream was declared, because a declaration alone

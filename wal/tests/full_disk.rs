@@ -113,7 +113,7 @@ fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
     while !condition() {
         assert!(
             std::time::Instant::now() < deadline,
-            "waited in vain until {description}"
+            "timed out waiting until {description}"
         );
         thread::sleep(Duration::from_millis(5));
     }
@@ -187,7 +187,9 @@ fn assert_recovers_from_full_disk(fs_type: &str, bytes: u64) {
         wait_until("the log is full again", || is_full(&log));
         let before = acknowledged();
         fs::remove_file(&ballast).unwrap();
-        wait_until("it goes on by itself", || acknowledged() > before + 50);
+        wait_until("writes resume on their own", || {
+            acknowledged() > before + 50
+        });
     });
     assert_eq!(log.state(), LogWriteState::Open);
     log.close().unwrap();

@@ -110,7 +110,7 @@ pub(crate) fn run_kill_cycles(backend: LogIoBackend, kills: u64) {
         assert_eq!(
             status.signal(),
             Some(9),
-            "the child ended by itself in cycle {cycle}"
+            "the child exited on its own in cycle {cycle}"
         );
         acknowledged = reader.join().unwrap().max(acknowledged);
         let log = Log::open(options(dir.path(), backend)).unwrap();

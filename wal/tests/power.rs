@@ -30,7 +30,7 @@ const REPORT_INTERVAL: u64 = 1_000_000;
 fn env_number(variable: &str) -> Option<u64> {
     let value = std::env::var(variable).ok()?;
     let number = value.replace('_', "").parse();
-    Some(number.unwrap_or_else(|_| panic!("{variable} is a number, not `{value}`")))
+    Some(number.unwrap_or_else(|_| panic!("{variable} must be a number, not `{value}`")))
 }
 
 /// Returns the directory where the disk of a failed trial is saved.

@@ -72,7 +72,7 @@ fn i6_repaired_copy_keeps_intact_records_and_their_sequence_numbers() {
     let before = files(&from);
 
     let repaired = repair(&from, &to).unwrap();
-    assert!(files(&from) == before, "the log stays as it is");
+    assert!(files(&from) == before, "the log is unchanged");
     assert_eq!(
         (repaired.streams, repaired.registers, repaired.records),
         (2, 1, 179 + 200)

@@ -17,7 +17,7 @@ use crate::basics::{
 fn wait_until(mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while !condition() {
-        assert!(Instant::now() < deadline, "waited in vain");
+        assert!(Instant::now() < deadline, "timed out");
         thread::yield_now();
     }
 }
@@ -269,7 +269,7 @@ fn opening_reads_only_the_newest_segment() {
     let disk = disk.copy();
     let log = disk.open_log(options()).unwrap();
     let read = disk.counts().read_bytes;
-    assert!(read < 4 << 20, "{read} bytes of {bytes} were read");
+    assert!(read < 4 << 20, "read {read} of {bytes} bytes");
     let a = log.find_stream("a").unwrap();
     assert_eq!(
         log.read(

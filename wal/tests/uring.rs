@@ -44,7 +44,7 @@ fn uring() -> Option<UringDisk> {
             eprintln!("skipped: the kernel or the container forbids io_uring: {error}");
             None
         }
-        Err(error) => panic!("no ring: {error}"),
+        Err(error) => panic!("no io_uring: {error}"),
     }
 }
 

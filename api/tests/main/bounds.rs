@@ -113,7 +113,7 @@ async fn idle_keep_alive_connection_outlives_head_timeout() {
     idle.send("GET /livez HTTP/1.1\r\n").await;
     assert!(
         idle.read_until_close().await.is_empty(),
-        "a head that has begun has to end"
+        "incomplete headers must time out"
     );
 }
 

@@ -105,6 +105,6 @@ fn extension_fields_are_flattened_and_round_trip() {
     let parsed: extended::ExtendedWorkflowStatus = serde_json::from_str(&text).unwrap();
     assert_eq!(parsed, full_status);
     let legacy: WorkflowStatus = serde_json::from_str(&text).unwrap();
-    assert_eq!(legacy, released, "a program of before reads what it knows");
+    assert_eq!(legacy, released, "an older binary reads the known fields");
     assert_eq!(WorkflowStatus::from(full_status), released);
 }

@@ -79,7 +79,7 @@ async fn unix_socket_is_group_accessible_and_removed_on_shutdown() {
     let error = bind(with_socket(&path)).await.err().unwrap();
     assert_eq!(error.code().text(), "HMD-0006", "{error}");
     assert!(error.to_string().contains("api.sock"), "{error}");
-    assert!(UnixStream::connect(&path).await.is_ok(), "it stays");
+    assert!(UnixStream::connect(&path).await.is_ok(), "socket remains");
 
     server.stop.cancel();
     server.task.await.unwrap();

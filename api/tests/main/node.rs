@@ -208,7 +208,7 @@ impl Node for MockNode {
         self.forwarded.lock().unwrap().push(request.clone());
         match &self.routing {
             MockRouting::Standalone | MockRouting::Stopped | MockRouting::Unknown => {
-                panic!("where nobody is known nothing is handed on")
+                panic!("unauthenticated requests must not be forwarded")
             }
             MockRouting::Peer(peer) => {
                 ForwardOutcome::Answer(handle_forwarded(&**peer, request).await)

@@ -25,10 +25,10 @@ fn life() {
     };
     let arguments: Vec<&str> = arguments.split(' ').collect();
     let ["run", bundle, "--data-dir", _, "--port", port] = arguments[..] else {
-        panic!("the proof calls the node in another way: {arguments:?}");
+        panic!("unexpected node arguments from the crash test: {arguments:?}");
     };
     let fault = std::env::var(FAULT).unwrap();
-    assert!(fault != "ends", "planted end");
+    assert!(fault != "ends", "injected crash");
     let bundle: serde_json::Value =
         serde_json::from_str(&fs::read_to_string(bundle).unwrap()).unwrap();
     let file = PathBuf::from(bundle["sinks"][0]["config"]["filename"].as_str().unwrap());

@@ -62,7 +62,7 @@ async fn position_is_stored_before_first_message() {
     let before = Timestamp::now().as_millisecond();
     let mut source = open(CronCatchUp::Last, None).await;
     let ReadOutcome::Batch(batch) = source.read(LIMIT).await.unwrap() else {
-        panic!("the source has more")
+        panic!("source ended early")
     };
     assert_eq!(batch.messages, []);
     let position = batch.position.decode::<CronPosition>().unwrap();

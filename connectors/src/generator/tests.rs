@@ -22,7 +22,7 @@ async fn open(config: &GeneratorConfig, position: Option<Position>) -> Generator
 async fn batch(source: &mut GeneratorSource, limit: ReadLimit) -> SourceBatch {
     match source.read(limit).await.unwrap() {
         ReadOutcome::Batch(batch) => batch,
-        ReadOutcome::End => panic!("the source has more"),
+        ReadOutcome::End => panic!("source ended early"),
     }
 }
 

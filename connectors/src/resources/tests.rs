@@ -48,7 +48,11 @@ fn i10_every_string_key_of_every_connector_is_classified() {
     for known in PLAIN_KEYS.split(' ').chain(RESOURCE_KEYS.split(' ')) {
         keys.remove(known);
     }
-    assert_eq!(keys, BTreeSet::new(), "do these name a file or a server?");
+    assert_eq!(
+        keys,
+        BTreeSet::new(),
+        "do these keys name a file or a server?"
+    );
 }
 
 fn describe_resources(kind: &str, config: &Value) -> String {

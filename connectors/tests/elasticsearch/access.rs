@@ -9,7 +9,7 @@ use crate::http::tls::TlsProxy;
 
 async fn probe_error(url: &str, config: Value) -> (ErrorKind, String) {
     let probed = factory(url, "i", config).probe().await;
-    let error = probed.expect_err("it cannot work");
+    let error = probed.expect_err("config should fail");
     (error.kind(), error.report())
 }
 
@@ -120,7 +120,7 @@ fn rejects_invalid_config() {
         ),
         (json!({"url": url, "index": "x", "indx": "b"}), "/indx"),
     ] {
-        let problems = entry.configure(&config).err().expect("it cannot work");
+        let problems = entry.configure(&config).err().expect("config should fail");
         let found: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
         assert_eq!(found, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));

@@ -177,7 +177,7 @@ async fn case_413_oversized_request_is_split() {
         }
     }
     let hermod_sdk::SinkWriteResult::Each(outcomes) = outcomes.unwrap() else {
-        panic!("one is too large");
+        panic!("expected one oversized");
     };
     assert_eq!(
         [&outcomes[0], &outcomes[1], &outcomes[3]],

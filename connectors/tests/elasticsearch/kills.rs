@@ -90,7 +90,7 @@ impl SweepRun {
         while !remaining.records.is_empty() {
             assert!(
                 Instant::now() < deadline,
-                "seed {}: nothing is written",
+                "seed {}: nothing was written",
                 self.seed
             );
             match sink.write(&remaining).await {
@@ -138,14 +138,14 @@ impl SweepRun {
             }
             match interruption {
                 "killed the server" => {
-                    let mut server = self.server.take().expect("it is back");
+                    let mut server = self.server.take().expect("server is running");
                     let kill = async {
                         sleep(delay).await;
                         let restarted = spawn_blocking(move || {
                             server.restart();
                             server
                         });
-                        restarted.await.expect("the server comes back")
+                        restarted.await.expect("the server restarts")
                     };
                     let ((), server) = tokio::join!(self.write(&mut *sink, batch), kill);
                     self.server = Some(server);
@@ -202,7 +202,7 @@ async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'stati
             None => expected.remove(&key),
         };
     }
-    let server = sweep.server.expect("it is back");
+    let server = sweep.server.expect("server is running");
     let actual: BTreeMap<_, _> = stored_documents(&server, &index).into_iter().collect();
     for (key, text) in &expected {
         assert_eq!(actual.get(key), Some(text), "seed {seed}: document `{key}`");
@@ -210,7 +210,7 @@ async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'stati
     assert_eq!(
         actual.len(),
         expected.len(),
-        "seed {seed}: deleted documents are back"
+        "seed {seed}: deleted documents reappeared"
     );
     server.ask("DELETE", &format!("/{index}"), "");
     (server, sweep.interruptions)

@@ -281,7 +281,7 @@ async fn schedule_survives_restart() {
     let position = reader.position.take();
     let mut reopened = open(&config, position).await;
     let read = tokio::time::timeout(Duration::from_millis(50), reopened.read_batch()).await;
-    assert!(read.is_err(), "it is not due: {read:?}");
+    assert!(read.is_err(), "no poll is due: {read:?}");
     assert_eq!(server.seen().len(), 1);
 }
 

@@ -122,7 +122,7 @@ fn rejects_invalid_config_with_json_pointer() {
             .unwrap()
             .extend(overrides.as_object().unwrap().clone());
         let Err(problems) = entry.configure(&config) else {
-            panic!("{config} is taken");
+            panic!("{config} was accepted");
         };
         let found = problems.iter().any(|problem| problem.pointer == pointer);
         assert!(found, "{config}: {problems}");

@@ -10,7 +10,7 @@ use super::{config, factory, shared, shared_with_certificate};
 /// Generates a self-signed certificate and its key, in PEM.
 pub(super) fn certificate() -> (String, String) {
     let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
-        .expect("a certificate can be made");
+        .expect("generate a certificate");
     (generated.cert.pem(), generated.signing_key.serialize_pem())
 }
 
@@ -37,7 +37,7 @@ async fn each_sasl_mechanism_accepts_valid_password_and_reports_invalid_one() {
         let error = factory_with("wrong")
             .probe()
             .await
-            .expect_err("it is wrong");
+            .expect_err("wrong password");
         let report = error.report();
         assert_eq!(error.kind(), ErrorKind::Auth, "{mechanism}: {report}");
         assert!(
@@ -69,7 +69,7 @@ async fn accepts_only_certificates_from_trusted_ca() {
         let error = factory_with(tls.clone())
             .probe()
             .await
-            .expect_err("nobody vouches for it");
+            .expect_err("untrusted certificate");
         assert!(
             error.report().contains("certificate"),
             "{tls}: {}",
@@ -79,7 +79,7 @@ async fn accepts_only_certificates_from_trusted_ca() {
     let error = factory_with(Value::Null)
         .probe()
         .await
-        .expect_err("it speaks TLS");
+        .expect_err("TLS is required");
     assert!(
         error.report().contains("set `tls: {}`"),
         "{}",

@@ -32,7 +32,7 @@ async fn case_k5_rejects_only_oversized_message_and_reports_both_sizes() {
         let message = |size| Message::new("1", vec![b'x'; size]);
         let input = batch(0, vec![message(1), message(200_000), message(3)]);
         let SinkWriteResult::Each(outcomes) = sink.write(&input).await.unwrap() else {
-            panic!("one of them is too large");
+            panic!("expected one oversized message");
         };
         let RecordOutcome::Rejected { reason } = &outcomes[1] else {
             panic!("{outcomes:?}");
@@ -148,7 +148,7 @@ async fn case_k6_outage_longer_than_all_timeouts_loses_nothing() {
     // With time paused, the clock auto-advances whenever the runtime is idle.
     tokio::time::pause();
     for (topic, sink) in &mut sinks {
-        let error = sink.write(&second).await.expect_err("nobody is there");
+        let error = sink.write(&second).await.expect_err("the broker is down");
         let policy = error.kind().policy();
         assert_eq!(policy, ErrorPolicy::Pause, "{topic}: {}", error.report());
     }

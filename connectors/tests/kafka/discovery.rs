@@ -24,7 +24,7 @@ async fn lists_topics_with_findings_and_samples_oldest_records() {
     ] {
         let topics = topics.unwrap();
         let topic = topics.iter().find(|topic| &*topic.name == "listed");
-        let topic = topic.expect("it is there");
+        let topic = topic.expect("topic exists");
         assert_eq!((&*topic.kind, &*topic.schema), ("topic", ""));
         let texts = topic.findings.iter().map(|finding| &*finding.text);
         assert_eq!(

@@ -117,7 +117,7 @@ impl KafkaSweep<'_> {
                 }
                 source.acknowledge(&batch.position).await.unwrap();
             }
-            Ok(Ok(ReadOutcome::End)) => panic!("a topic never ends"),
+            Ok(Ok(ReadOutcome::End)) => panic!("unexpected end of topic"),
             Ok(Err(error)) => {
                 self.assert_retryable(&error);
                 return false;
@@ -167,7 +167,7 @@ impl KafkaSweep<'_> {
             let written = self.log.written;
             assert!(
                 Instant::now() < deadline,
-                "seed {}: {written} are written",
+                "seed {}: only {written} written",
                 self.seed
             );
             self.inject_faults();

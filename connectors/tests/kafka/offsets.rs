@@ -30,7 +30,7 @@ async fn case_k1_reports_records_lost_to_retention_as_gap_with_count() {
     let error = loop {
         match reader.source.read(LIMIT).await {
             Ok(ReadOutcome::Batch(batch)) => assert!(batch.messages.is_empty()),
-            Ok(ReadOutcome::End) => panic!("a topic never ends"),
+            Ok(ReadOutcome::End) => panic!("unexpected end of topic"),
             Err(error) => break error,
         }
     };
@@ -70,7 +70,7 @@ async fn case_k2_detects_recreated_topic() {
         generation: 1,
     };
     let opened = factory(&config).open(reader.position.clone(), cx).await;
-    let error = opened.err().expect("it is another topic");
+    let error = opened.err().expect("it is a different topic");
     assert!(
         error.is_gap() && error.report().contains("recreated"),
         "{}",
@@ -95,7 +95,7 @@ async fn case_k3_reads_added_partition_from_beginning() {
     let mut reader = open(server, "k3", json!({"start": "new"}), None).await;
     // The first read reports the start position.
     let ReadOutcome::Batch(initial) = reader.source.read(LIMIT).await.unwrap() else {
-        panic!("a topic never ends");
+        panic!("unexpected end of topic");
     };
     reader.position = Some(initial.position);
     reader.source.close().await.unwrap();
@@ -125,7 +125,7 @@ async fn case_k7_stale_member_does_not_overwrite_successor_commit() {
         match reader.source.read(four).await.unwrap() {
             ReadOutcome::Batch(batch) if batch.messages.is_empty() => {}
             ReadOutcome::Batch(batch) => break batch.position,
-            ReadOutcome::End => panic!("a topic never ends"),
+            ReadOutcome::End => panic!("unexpected end of topic"),
         }
     };
     // Another group member owned the partition while this source was not being read.
@@ -134,7 +134,7 @@ async fn case_k7_stale_member_does_not_overwrite_successor_commit() {
     reader.position = Some(stale_position);
     loop {
         let committed = server.committed("k7")[0].2;
-        assert!(committed >= 8, "{committed} is written over it");
+        assert!(committed >= 8, "overwritten with {committed}");
         if committed == 10 {
             break;
         }
@@ -178,7 +178,7 @@ async fn case_k10_reads_confirmed_records_in_order_with_small_limits() {
                 ..LIMIT
             };
             let ReadOutcome::Batch(batch) = reader.source.read(limit).await.unwrap() else {
-                panic!("a topic never ends");
+                panic!("unexpected end of topic");
             };
             for message in batch.messages {
                 assert_eq!(message.payload.bytes(), next.to_string());

@@ -24,7 +24,7 @@ pub(super) fn factory(config: &Value) -> Arc<dyn SourceFactory> {
     let entry = hermod_connectors::source("kafka").expect("`kafka` is registered");
     match entry.configure(config).expect("the configuration is valid") {
         SourceOpener::Pull(factory) => factory,
-        SourceOpener::Push { .. } => panic!("it is read"),
+        SourceOpener::Push { .. } => panic!("not a pull source"),
     }
 }
 
@@ -67,7 +67,7 @@ impl KafkaTestReader {
     pub(super) async fn try_next(&mut self) -> Result<Vec<Message>, ConnectorError> {
         loop {
             let ReadOutcome::Batch(batch) = self.source.read(LIMIT).await? else {
-                panic!("a topic never ends");
+                panic!("unexpected end of topic");
             };
             match &mut self.position {
                 Some(position) => position.merge(&batch.position),
@@ -180,7 +180,7 @@ async fn case_k10_moved_partition_has_one_owner_and_only_its_offset_is_dropped()
     while server.assigned("both") < 2 {
         // A revocation arrives as a batch without messages.
         let read = tokio::time::timeout(std::time::Duration::from_millis(200), ours.next()).await;
-        assert!(read.is_err(), "nothing is new: {read:?}");
+        assert!(read.is_err(), "no new messages: {read:?}");
     }
     let parts = ours.position.as_ref().and_then(Position::settled).unwrap();
     assert_eq!(parts.parts().count(), 2, "{}", parts.text());

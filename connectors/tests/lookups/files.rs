@@ -63,7 +63,7 @@ async fn reloads_changed_file() {
     assert_eq!(
         find_rendered(&lookup, &keys).await,
         expected,
-        "the last one counts"
+        "the last one wins"
     );
     fs::write(&path, "{\"id\":1}\n").unwrap();
     let error = lookup.find(&[vec![json!(1)]]).await.unwrap_err();

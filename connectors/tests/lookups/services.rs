@@ -33,7 +33,7 @@ async fn key_cannot_escape_its_url_segment() {
         format!(r#"{{"at":"/v1/customers/{encoded}/address?limit=1&lang=de&of={encoded}"}}"#);
     assert_eq!(facts[1], expected);
     assert!(facts[2].starts_with('!'), "{facts:?}");
-    assert_eq!(facts[3], "-", "without it the address is that of all");
+    assert_eq!(facts[3], "-", "an empty key would fetch the whole list");
     assert!(
         facts[4].contains("/v1/customers/..%2Fx/address"),
         "{facts:?}"

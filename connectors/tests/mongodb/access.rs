@@ -11,7 +11,7 @@ use super::{batch, factory, open, run_command, stored_documents, unique_name, wr
 
 async fn probe_error(address: &str, overrides: Value) -> (ErrorKind, String) {
     let probed = factory(address, "c", &overrides).probe().await;
-    let error = probed.expect_err("it cannot work");
+    let error = probed.expect_err("probe should fail");
     (error.kind(), error.report())
 }
 
@@ -188,7 +188,7 @@ fn rejects_invalid_config_before_connecting() {
             config[name] = value.clone();
         }
         let problems = entry.configure(&config).err();
-        let problems = problems.unwrap_or_else(|| panic!("{overrides} cannot work"));
+        let problems = problems.unwrap_or_else(|| panic!("{overrides} should fail"));
         let found: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
         assert_eq!(found, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));

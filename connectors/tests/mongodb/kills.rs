@@ -95,7 +95,7 @@ impl MongodbSweep {
         while !remaining.records.is_empty() {
             assert!(
                 Instant::now() < deadline,
-                "seed {}: nothing is written",
+                "seed {}: nothing was written",
                 self.seed
             );
             match sink.write(&remaining).await {
@@ -143,14 +143,14 @@ impl MongodbSweep {
             }
             match fault {
                 "killed the server" => {
-                    let mut server = self.server.take().expect("it is back");
+                    let mut server = self.server.take().expect("server is running");
                     let kill = async {
                         sleep(delay).await;
                         let restarted = spawn_blocking(move || {
                             server.restart();
                             server
                         });
-                        restarted.await.expect("the server comes back")
+                        restarted.await.expect("the server restarts")
                     };
                     let ((), server) = tokio::join!(self.write(&mut *sink, batch), kill);
                     self.server = Some(server);
@@ -207,7 +207,7 @@ async fn sweep(seed: u64, server: FerretDbGuard) -> (FerretDbGuard, BTreeMap<&'s
             None => expected.remove(&key),
         };
     }
-    let server = sweep.server.expect("it is back");
+    let server = sweep.server.expect("server is running");
     let found = stored_documents(&server, &collection)
         .into_iter()
         .map(|one| {
@@ -287,7 +287,7 @@ async fn mirror_converges_despite_disconnects() {
         while changes_made < CHANGES || mirror.documents != expected_documents(&server) {
             assert!(
                 Instant::now() < deadline,
-                "seed {seed}: the mirror has not all"
+                "seed {seed}: the mirror is incomplete"
             );
             open_count += 1;
             let Ok(mut source) = factory
@@ -319,7 +319,7 @@ async fn mirror_converges_despite_disconnects() {
                         mirror.apply(batch.messages);
                         mirror.position = Some(batch.position);
                     }
-                    Ok(Ok(ReadOutcome::End)) => panic!("it never ends"),
+                    Ok(Ok(ReadOutcome::End)) => panic!("source ended"),
                     Ok(Err(error)) => {
                         let policy = error.kind().policy();
                         assert_eq!(

@@ -28,7 +28,7 @@ pub(super) fn source_factory(server: &MockReplicaSet, overrides: &Value) -> Arc<
     let entry = hermod_connectors::source("mongodb").expect("it is registered");
     match entry.configure(&config) {
         Ok(SourceOpener::Pull(factory)) => factory,
-        Ok(SourceOpener::Push { .. }) => panic!("it is read"),
+        Ok(SourceOpener::Push { .. }) => panic!("not a pull source"),
         Err(problems) => panic!("{problems}"),
     }
 }
@@ -51,7 +51,7 @@ async fn read(source: &mut dyn Source, count: usize) -> (Vec<Message>, Position)
     let mut messages = Vec::new();
     loop {
         let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-        match read.expect("there is more") {
+        match read.expect("read timed out") {
             Ok(ReadOutcome::Batch(batch)) => {
                 messages.extend(batch.messages);
                 if messages.len() >= count {
@@ -59,7 +59,7 @@ async fn read(source: &mut dyn Source, count: usize) -> (Vec<Message>, Position)
                     return (messages, batch.position);
                 }
             }
-            Ok(ReadOutcome::End) => panic!("it never ends"),
+            Ok(ReadOutcome::End) => panic!("source ended"),
             Err(error) => panic!("{}", error.report()),
         }
     }
@@ -69,10 +69,10 @@ async fn read_error(source: &mut dyn Source) -> hermod_sdk::ConnectorError {
     loop {
         match timeout(TIMEOUT, source.read(LIMIT))
             .await
-            .expect("it fails")
+            .expect("read timed out")
         {
             Ok(ReadOutcome::Batch(batch)) => assert!(batch.messages.is_empty()),
-            Ok(ReadOutcome::End) => panic!("it never ends"),
+            Ok(ReadOutcome::End) => panic!("source ended"),
             Err(error) => return error,
         }
     }
@@ -260,7 +260,7 @@ async fn case_idle_collection_advances_resume_token() {
     let mut idle = position.clone();
     while idle == position {
         let Ok(Ok(ReadOutcome::Batch(batch))) = timeout(TIMEOUT, source.read(LIMIT)).await else {
-            panic!("a place comes alone");
+            panic!("expected only a position");
         };
         assert!(batch.messages.is_empty());
         idle = batch.position;

@@ -96,13 +96,13 @@ fn rejects_invalid_config_before_connecting() {
             "/version",
         ),
     ] {
-        let problems = entry.configure(&config).err().expect("it cannot work");
+        let problems = entry.configure(&config).err().expect("config should fail");
         assert_eq!(error_pointers(problems), [pointer]);
     }
     let entry = hermod_connectors::source("mqtt").unwrap();
     for (topics, pointer) in [(json!([]), "/topics"), (json!(["a/#", "a#"]), "/topics/1")] {
         let config = json!({"url": "mqtt://a", "topics": topics});
-        let problems = entry.configure(&config).err().expect("it cannot work");
+        let problems = entry.configure(&config).err().expect("config should fail");
         assert_eq!(error_pointers(problems), [pointer]);
     }
 }

@@ -194,7 +194,7 @@ fn check_topic(seed: u64, exactly_once: bool, topic: &str, numbers: &[usize]) {
         let is_redelivery = *number < next && !exactly_once;
         assert!(
             *number == next || is_redelivery,
-            "seed {seed}: `{topic}` has {number} where {next} belongs"
+            "seed {seed}: `{topic}` has {number}, expected {next}"
         );
         // A redelivery replays everything from that point on.
         next = number + 1;

@@ -138,7 +138,7 @@ async fn qos_2_drops_redeliveries_but_not_new_messages() {
         let mut reader = MqttTestReader::open(&config, position).await;
         let warning = reader.source.report().warning.unwrap();
         assert!(warning.contains("lost the session"), "{warning}");
-        assert_eq!(reader.read().await.unwrap(), [], "a position alone");
+        assert_eq!(reader.read().await.unwrap(), [], "position only");
         reader.acknowledge().await;
         send(&server, "5\n6\n7\n8");
         assert_eq!(reader.payloads(4).await, ["5", "6", "7", "8"]);

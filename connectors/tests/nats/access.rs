@@ -200,7 +200,7 @@ fn rejects_invalid_config_before_connecting() {
             "/streem",
         ),
     ] {
-        let problems = entry.configure(&config).err().expect("it cannot work");
+        let problems = entry.configure(&config).err().expect("config should fail");
         let found: Vec<_> = problems.iter().map(|problem| &problem.pointer).collect();
         assert_eq!(found, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));

@@ -34,7 +34,7 @@ async fn case_n1_reports_recreated_stream_as_gap_unless_configured_to_continue()
         reader.position.clone(),
     )
     .await;
-    let error = opened.err().expect("it is another stream");
+    let error = opened.err().expect("it is a different stream");
     assert!(error.is_gap());
     let report = error.report();
     assert!(

@@ -196,7 +196,7 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
         let next = next.get_mut(&subject).unwrap();
         assert_eq!(
             number, *next,
-            "seed {seed}: `{subject}` has a hole, a double or a turn"
+            "seed {seed}: `{subject}` has a gap, duplicate or reorder"
         );
         *next += KEYS;
     }

@@ -173,7 +173,7 @@ async fn reports_subject_without_stream_with_fix() {
     let outcomes = write(&mut *sink, &batch([Message::new("1", "x")])).await;
     assert!(
         matches!(outcomes[0], RecordOutcome::Retry { .. }),
-        "an outage pauses"
+        "an outage is retried"
     );
     let reason = reasons(&outcomes)[0];
     assert!(

@@ -13,14 +13,14 @@ async fn open_error(config: &Value) -> ConnectorError {
     open_as(config, context(1))
         .await
         .err()
-        .expect("it cannot be opened")
+        .expect("open should fail")
 }
 
 /// Retries a batch until it is written, as the engine does. Returns the number of failed attempts.
 async fn write_with_retries(sink: &mut Box<dyn Sink>, batch: &Batch) -> u32 {
     let deadline = Instant::now() + Duration::from_mins(2);
     for failures in 0.. {
-        assert!(Instant::now() < deadline, "the batch is never written");
+        assert!(Instant::now() < deadline, "the batch was never written");
         match sink.write(batch).await {
             Ok(written) => {
                 assert_eq!(written, SinkWriteResult::All);
@@ -57,7 +57,7 @@ async fn i3_no_rows_are_lost_or_duplicated_when_server_is_killed() {
                 return (start + 199, failures);
             }
         }
-        unreachable!("the test ends before the numbers do")
+        unreachable!("the loop range is never exhausted")
     });
     for _ in 0..3 {
         let reached = *progress.borrow();
@@ -292,7 +292,7 @@ fn reports_every_config_error() {
             ],
         }))
         .err()
-        .expect("it is full of mistakes");
+        .expect("the config is invalid");
     let text = problems.to_string();
     for pointer in [
         "/host",

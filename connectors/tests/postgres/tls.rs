@@ -10,7 +10,7 @@ use super::{batch, config, create_schema, factory, message, open, open_as, share
 
 fn certificate() -> (String, String) {
     let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
-        .expect("a certificate can be made");
+        .expect("generate a certificate");
     (generated.cert.pem(), generated.signing_key.serialize_pem())
 }
 
@@ -21,8 +21,8 @@ fn start_with_tls() -> (PostgresTestServer, String) {
     server.psql("ALTER SYSTEM SET ssl = on");
     for (name, text) in [("server.crt", &certificate), ("server.key", &key)] {
         let path = server.data_dir().join(name);
-        fs::write(&path, text).expect("a file can be written");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("it is ours");
+        fs::write(&path, text).expect("write the file");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("set permissions");
         server.give(&path);
     }
     server.restart();

@@ -101,7 +101,10 @@ impl AmqpTestClient {
             sent.push(self.publish(queue, text.as_bytes(), message(&text)).await);
         }
         for sending in sent {
-            assert!(is_accepted(sending.await.unwrap()), "the server has it");
+            assert!(
+                is_accepted(sending.await.unwrap()),
+                "the server accepted it"
+            );
         }
     }
 
@@ -155,7 +158,7 @@ impl AmqpTestClient {
         };
         let all = consumer.take(count as usize).map(Result::unwrap);
         let all = timeout(TIMEOUT, all.collect()).await;
-        let all = all.expect("the queue gives what it has");
+        let all = all.expect("draining the queue timed out");
         connection.close(200, "".into()).await.unwrap();
         all
     }

@@ -56,7 +56,7 @@ async fn open(seed: u64, kind: &str, config: &Value) -> Box<dyn Sink> {
         }
         assert!(
             Instant::now() < deadline,
-            "seed {seed}: the sink does not open"
+            "seed {seed}: the sink did not open"
         );
         sleep(Duration::from_millis(20)).await;
     }

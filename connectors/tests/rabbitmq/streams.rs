@@ -46,7 +46,7 @@ async fn start_new_begins_at_first_open() {
         &json!({"stream_name": stream, "start": "new"}),
     );
     let mut reader = RabbitmqTestReader::open("rabbitmq", &config, None).await;
-    assert_eq!(reader.read_batch().await.unwrap(), [], "a place alone");
+    assert_eq!(reader.read_batch().await.unwrap(), [], "position only");
     let position = reader.close().await;
     client.send(&stream, ["between".to_owned()]).await;
     let mut reader = RabbitmqTestReader::open("rabbitmq", &config, position).await;

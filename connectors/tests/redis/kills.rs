@@ -60,7 +60,7 @@ async fn open(seed: u64, config: &Value) -> Box<dyn Sink> {
         }
         assert!(
             Instant::now() < deadline,
-            "seed {seed}: the sink does not open"
+            "seed {seed}: the sink did not open"
         );
         sleep(Duration::from_millis(20)).await;
     }
@@ -93,7 +93,7 @@ async fn write(seed: u64, config: Value, mut server: RedisTestServer) -> RedisTe
                         }
                         server
                     };
-                    spawn_blocking(fault).await.expect("the server comes back")
+                    spawn_blocking(fault).await.expect("the server restarts")
                 };
                 let (written, restarted) = tokio::join!(sink.write(&batch), fault);
                 server = restarted;
@@ -210,7 +210,7 @@ async fn sweep(server: RedisTestServer, seed: u64) -> RedisTestServer {
     let in_group: BTreeSet<u64> = in_group.into_iter().collect();
     assert!(
         in_group.into_iter().eq(expected),
-        "seed {seed}: the group misses messages"
+        "seed {seed}: the group missed messages"
     );
     server.cli(&["FLUSHALL"]);
     server

@@ -194,7 +194,7 @@ async fn optimistically_added_duplicates_are_removed() {
     assert_eq!(
         added.nth(1),
         Some("600"),
-        "the repeats were there, and nobody saw them"
+        "duplicates were written but never read"
     );
 }
 

@@ -39,7 +39,7 @@ async fn start_new_begins_at_first_open() {
     xadd(server, &stream, "1-0", "old");
     let config = config(server, &stream, &json!({"start": "new"}));
     let mut reader = RedisTestReader::open(&config, None).await;
-    assert_eq!(reader.read_batch().await.unwrap(), [], "a place alone");
+    assert_eq!(reader.read_batch().await.unwrap(), [], "position only");
     let position = reader.position.clone();
     drop(reader);
     xadd(server, &stream, "2-0", "between");

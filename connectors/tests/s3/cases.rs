@@ -27,7 +27,7 @@ async fn case_malformed_key_is_reported_and_does_not_block_others() {
     let config = shared_config(&bucket, &json!({"key_prefix": "in/", "mode": "once"}));
     let mut reader = S3TestReader::open(&config, None).await;
     assert_eq!(reader.read_to_end().await, ["{\"a\":1}", "{\"c\":1}"]);
-    let warning = reader.source.report().warning.expect("b is told of");
+    let warning = reader.source.report().warning.expect("a warning about b");
     assert!(warning.contains("`in//b.json`"), "{warning}");
 }
 
@@ -90,7 +90,7 @@ async fn case_object_overwritten_mid_read_is_reread_from_start() {
     }
     assert!(
         old < 1000 && new == 900,
-        "{old} of the old, {new} of the new version"
+        "{old} old-version and {new} new-version rows"
     );
 }
 
@@ -258,5 +258,5 @@ async fn case_file10_incomplete_multipart_upload_is_not_confirmed() {
         .seen()
         .iter()
         .any(|received| received.method == "DELETE");
-    assert!(aborted, "the parts are taken away");
+    assert!(aborted, "the upload is aborted");
 }

@@ -187,6 +187,6 @@ async fn all_messages_are_stored_and_read_once_despite_faults() {
 
         sweep.config.as_object_mut().unwrap().remove("compression");
         let read = read(&mut sweep).await;
-        assert_eq!(read, written, "seed {seed}: what was read");
+        assert_eq!(read, written, "seed {seed}: data read back");
     }
 }

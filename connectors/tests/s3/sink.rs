@@ -112,7 +112,7 @@ async fn large_objects_are_spooled_to_disk_and_uploaded_in_parts() {
     assert_eq!(
         std::fs::read_dir(dir.path()).unwrap().count(),
         0,
-        "the file has no name"
+        "the temp file is unlinked"
     );
     flush(&mut *sink).await;
     let names = S3TestServer::shared().list(&bucket);

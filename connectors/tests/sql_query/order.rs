@@ -137,7 +137,9 @@ async fn does_not_skip_row_committed_after_row_with_higher_id() {
                 assert!(read.is_err(), "{read:?}");
             }
         };
-        timeout(TIMEOUT, wait_for_phase).await.expect("it waits");
+        timeout(TIMEOUT, wait_for_phase)
+            .await
+            .expect("the waiting phase");
         transaction.commit();
         let rows = read(&mut source, 2).await;
         let notes: Vec<Value> = rows.iter().map(|row| field(row, "note")).collect();
@@ -173,7 +175,7 @@ async fn once_mode_reads_table_once_and_resumes_after_interruption() {
     let mut other = config.clone();
     other["key"] = json!(["a", "b", "c"]);
     let error = try_open(&other, all[0].position.clone()).await.err();
-    let report = error.expect("it is refused").report();
+    let report = error.expect("it is rejected").report();
     assert!(
         report.contains("order changed from `c`, `a`, `b`"),
         "{report}"
@@ -249,7 +251,7 @@ async fn warns_when_incremental_column_decreases() {
     };
     let warning = timeout(TIMEOUT, wait_for_warning)
         .await
-        .expect("it is told");
+        .expect("a warning is logged");
     assert!(
         warning.contains("`id` is 5, but it was already read up to 9"),
         "{warning}"

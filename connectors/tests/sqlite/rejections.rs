@@ -27,7 +27,7 @@ async fn deliver(sink: &mut Box<dyn Sink>, first: u64, messages: &[Message]) -> 
             }
             outcome => matches!(outcome, Some(RecordOutcome::Retry { .. })),
         });
-        assert!(remaining.len() < before, "nothing moves");
+        assert!(remaining.len() < before, "no progress");
     }
     dead_letters
 }

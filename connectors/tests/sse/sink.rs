@@ -164,7 +164,7 @@ async fn rejects_only_oversized_event() {
     let mut sink = open(&json!({"stream": "suite"}), &host).await;
     let batch = batch([b"1".to_vec(), vec![b'\n'; 4 << 20], b"3".to_vec()]);
     let SinkWriteResult::Each(outcomes) = sink.write(&batch).await.unwrap() else {
-        panic!("one is refused");
+        panic!("expected one rejection");
     };
     assert!(
         matches!(&outcomes[1], RecordOutcome::Rejected { reason } if reason.contains("16777216"))

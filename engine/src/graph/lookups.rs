@@ -252,7 +252,7 @@ mod tests {
             panic!("{missing:?}");
         };
         let values: Vec<_> = missing.iter().map(|entry| entry.values.clone()).collect();
-        assert_eq!(values, keys, "each once, in their order");
+        assert_eq!(values, keys, "each key once, in order");
     }
 
     #[test]

@@ -424,7 +424,7 @@ fn mapping_writes_same_numbers_after_storage_round_trip() {
     let stored = normalize(&original);
     let text = serde_json::to_vec(&stored).unwrap();
     let reloaded = GraphDocument::from_stored(&text).unwrap();
-    assert_eq!(reloaded, stored, "no new version at each start");
+    assert_eq!(reloaded, stored, "a restart creates no new version");
     let graph = CompiledGraph::compile(&reloaded, GraphTarget::Sinks(&[Text::from("a")])).unwrap();
     let out = evaluate(&graph, Message::new("m", "{}"), 1);
     assert_eq!(

@@ -120,7 +120,7 @@ fn assert_unfinished(node: &Value) -> String {
     );
     let error = check(document, &CATALOG)
         .err()
-        .expect("is refused")
+        .expect("must be rejected")
         .to_string();
     assert!(error.contains("is unfinished"), "{error}");
     messages[0].clone()

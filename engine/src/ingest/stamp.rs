@@ -103,7 +103,7 @@ mod tests {
         stamp.apply(&mut messages);
         assert_eq!(messages, first);
         assert_eq!(messages[0].id, "mine");
-        assert!(messages[1].id < messages[2].id, "fresh ids grow");
+        assert!(messages[1].id < messages[2].id, "new ids increase");
         assert!(messages.iter().all(|message| message.ingest_time_ms > 0));
         assert_eq!((stamp.present.get(), stamp.missing.get()), (1, 2));
     }

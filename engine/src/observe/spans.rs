@@ -171,7 +171,7 @@ mod tests {
         let mut message = Message::new("m", "").with_header("traceparent", format!("{SENT}1"));
         let before = message.clone();
         spans.received(&workflow, &mut message);
-        assert_eq!(message, before, "nobody collects");
+        assert_eq!(message, before, "tracing is disabled");
         let mut receiver = spans.collect(0.0, 8).unwrap();
         spans.received(&workflow, &mut message);
         let duration = Duration::from_millis(5);

@@ -210,7 +210,7 @@ fn bundle(source: &str) -> Value {
 }
 
 fn problems(bundle: &Value) -> ConfigProblems {
-    check(bundle, &CATALOG).err().expect("must be refused")
+    check(bundle, &CATALOG).err().expect("must be rejected")
 }
 
 #[test]

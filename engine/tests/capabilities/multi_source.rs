@@ -78,8 +78,8 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
         tokio::spawn(async move { ingress.submit(messages).await.unwrap() })
     };
     let pushed = push(0, 5);
-    wait_until("it is taken in", || workflow.status().next == 125).await;
-    assert_eq!(sink.count(), 0, "the transaction goes on");
+    wait_until("it is ingested", || workflow.status().next == 125).await;
+    assert_eq!(sink.count(), 0, "the transaction is still open");
     source.push(source_batch(rest, position_at(250)));
     pushed.await.unwrap();
     assert_eq!(sink.count(), 255);
@@ -89,7 +89,7 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
     // Pushed messages are not part of a transaction, so the batch limit of 100 applies.
     sink.set_paused(true);
     let pushed = push(5, 350);
-    wait_until("it is taken in", || workflow.status().next == 605).await;
+    wait_until("it is ingested", || workflow.status().next == 605).await;
     sink.set_paused(false);
     pushed.await.unwrap();
     assert!(batches()[1..].iter().all(|count| *count <= 100));
@@ -98,7 +98,7 @@ async fn transaction_stays_in_one_batch_despite_concurrent_pushes() {
     let mut incomplete = tag_with_source(transaction(300, 30));
     incomplete.truncate(20);
     source.push(source_batch(incomplete, position_at(250)));
-    wait_until("it has begun", || workflow.status().next == 625).await;
+    wait_until("reading has started", || workflow.status().next == 625).await;
     push(355, 1).await.unwrap();
     assert_eq!(sink.count(), 626);
     workflow.drain(Duration::from_secs(5)).await;

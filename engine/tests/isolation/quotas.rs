@@ -39,7 +39,7 @@ async fn i13_dead_letters_apply_backpressure_across_restarts_until_replayed() {
                 .iter()
                 .all(|s| s.name == "dlq/w" || s.bytes == 0)
         };
-        wait_until("it is only a dead letter", is_trimmed).await;
+        wait_until("only the dead letter remains", is_trimmed).await;
     }
     workflow.drain(Duration::from_secs(30)).await;
     log.close().unwrap();
@@ -58,7 +58,7 @@ async fn i13_dead_letters_apply_backpressure_across_restarts_until_replayed() {
     let all: Vec<_> = (0..accepted as u64).collect();
     workflow.replay(&all).await.unwrap();
     wait_until("all are delivered", || sink.count() == accepted).await;
-    wait_until("it has space", || {
+    wait_until("space is available", || {
         workflow.status().source.trouble.is_none()
     })
     .await;

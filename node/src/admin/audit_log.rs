@@ -282,7 +282,7 @@ mod tests {
             .unwrap();
         assert!(
             !directory.join(PENDING_FILE).exists(),
-            "there is no store to tell"
+            "there is no store to notify"
         );
 
         fs::write(directory.join(STORE), "raft 1\n").unwrap();

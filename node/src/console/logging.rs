@@ -151,7 +151,7 @@ mod tests {
         assert_eq!(line["details"], json!([detail.value]));
         let several = vec![detail, ErrorDetail::at("/log", "no filter")];
         let line = failure_line(&failure.clone().with_details(several));
-        assert_eq!(line.get("pointer"), None, "each detail has its own");
+        assert_eq!(line.get("pointer"), None, "pointers belong to the details");
         assert_eq!(line["details"][1]["pointer"], "/log");
         assert_eq!(failure_line(&failure).get("details"), None);
     }

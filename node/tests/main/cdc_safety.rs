@@ -56,7 +56,7 @@ fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix_on_postgres
 
     let node_dir = directory_with(&workflow_to_file(&source));
     let node = NodeProcess::run(node_dir.path(), "w.json");
-    wait_for("the refusal", || {
+    wait_for("the rejection", || {
         node.stderr()
             .contains("REPLICA IDENTITY FULL")
             .then_some(())

@@ -219,7 +219,7 @@ impl NodeProcessCluster {
 
     /// Waits until all nodes agree on which node runs the workflow, and returns its index.
     fn wait_for_owner(&self) -> usize {
-        let owner = wait_for("an owner that all agree on", || {
+        let owner = wait_for("all nodes to agree on an owner", || {
             let reported_owners: BTreeSet<_> = self
                 .running_nodes()
                 .map(|(_, node)| {
@@ -240,7 +240,7 @@ impl NodeProcessCluster {
     }
 
     fn wait_for_fault_tolerance(&self, count: u64) {
-        wait_for("all know how many more may be lost", || {
+        wait_for("all nodes to report the fault tolerance", || {
             let mut all = self.running_nodes();
             all.all(|(_, node)| self.get(node, "/api/cluster")["survives"] == count)
                 .then_some(())
@@ -298,7 +298,7 @@ impl ClusterScenario {
         cluster.nodes[owner] = Some(cluster.start_node(owner));
         cluster.wait_for_fault_tolerance(1);
         // Hashing assigns the workflow to the same node whenever all nodes are up.
-        wait_for("the workflow is back", || {
+        wait_for("the workflow to move back", || {
             (cluster.wait_for_owner() == owner).then_some(())
         });
     }
@@ -311,7 +311,7 @@ impl ClusterScenario {
             self.send(owner, format!("backlog {number}"));
         }
         let cluster = &mut self.cluster;
-        wait_for("the backlog is known to all", || {
+        wait_for("all nodes to see the backlog", || {
             let (_, other) = cluster
                 .running_nodes()
                 .find(|(index, _)| *index != owner)
@@ -329,7 +329,7 @@ impl ClusterScenario {
     }
 
     fn wait_for_delivery(&self) {
-        wait_for("all is delivered", || {
+        wait_for("delivery to finish", || {
             (self.service.received() == self.expected).then_some(())
         });
     }
@@ -358,7 +358,7 @@ fn i1_acknowledged_messages_survive_node_stop_and_kill() {
     assert_eq!(backlog["node"], NAMES[owner]);
     scene.send(next, "meanwhile".to_owned());
     scene.service.unavailable.store(false, Ordering::SeqCst);
-    wait_for("what is not stranded is delivered", || {
+    wait_for("delivery of non-orphaned messages", || {
         scene.service.received().contains("meanwhile").then_some(())
     });
 
@@ -370,7 +370,7 @@ fn i1_acknowledged_messages_survive_node_stop_and_kill() {
     cluster.post("/api/backlogs/declare-lost", &loss);
     cluster.nodes[owner] = Some(cluster.start_node(owner));
     let owner_dir = cluster.node_dir(owner);
-    wait_for("it is set aside, and kept", || {
+    wait_for("the backlog to be quarantined", || {
         let list = run_json(&owner_dir, &["backlog", "list", "--output", "json"]);
         let expected_entry = json!({
             "workflow": "orders", "stream": stream, "messages": 20, "set_aside": true, "barred": true,
@@ -383,7 +383,7 @@ fn i1_acknowledged_messages_survive_node_stop_and_kill() {
     let released = run(&owner_dir, &["backlog", "release", stream]);
     assert!(released.status.success(), "{}", text(&released.stderr));
     scene.wait_for_delivery();
-    wait_for("nothing is stranded any more", || {
+    wait_for("the orphaned backlog to clear", || {
         let backlog = scene
             .cluster
             .get(scene.cluster.running_node(next), "/api/backlogs");
@@ -431,7 +431,7 @@ fn any_node_serves_owner_status_and_live_tap() {
     assert!(end["reason"].is_string(), "{end}");
     let next = scene.cluster.wait_for_owner();
     assert_ne!(next, owner);
-    wait_for("the counts are those of the new run", || {
+    wait_for("the counts of the new run", || {
         (events.next_named("status")[0]["node"] == NAMES[next]).then_some(())
     });
     scene.stop();

@@ -114,7 +114,7 @@ fn accepts_go_hermod_export_and_warns_about_dropped_keys() {
     }
     assert!(
         report.to_string().contains("anyone who can reach it"),
-        "an open webhook is named"
+        "an open webhook is reported"
     );
 
     document["sinks"][0]["config"]["headers"] = json!("X-Tenant:blue,hunter2");

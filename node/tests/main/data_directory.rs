@@ -116,7 +116,11 @@ fn i6_wal_verify_and_inspect_report_corruption() {
             .unwrap()
     };
     assert_eq!(stream(&inspected)["records"], 20);
-    assert_eq!(stream(&inspected)["bytes"], json!(null), "nobody counted");
+    assert_eq!(
+        stream(&inspected)["bytes"],
+        json!(null),
+        "bytes were not counted"
+    );
     let verified = run_json(directory.path(), &["wal", "verify", "--output", "json"]);
     assert_eq!(verified["healthy"], true);
     assert_eq!(stream(&verified)["records"], 20);
@@ -232,7 +236,7 @@ fn corrupt_payload(directory: &std::path::Path, payload: &str) -> u64 {
             return digits.parse().unwrap();
         }
     }
-    panic!("{payload} is in no segment");
+    panic!("{payload} not in any segment");
 }
 
 #[test]

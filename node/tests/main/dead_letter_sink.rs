@@ -38,7 +38,7 @@ fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
         }
         let dead_letter_query =
             "SELECT data->>'state', data->'message'->'payload'->>'total' FROM dead_letters";
-        wait_for("the letter in its table", || {
+        wait_for("the dead letter row", || {
             let exists = server
                 .run(database.name(), dead_letter_query)
                 .is_ok_and(|found| found == "open|500");
@@ -59,7 +59,7 @@ fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
         });
         let last = "SELECT data->>'total' FROM orders ORDER BY at DESC LIMIT 2";
         assert_eq!(database.sql(last), "9\n500", "{}", node.stderr());
-        wait_for("no letter is open", || {
+        wait_for("no open dead letters", || {
             let open = "SELECT count(*) FROM dead_letters WHERE data->>'state' = 'open'";
             (database.sql(open) == "0").then_some(())
         });

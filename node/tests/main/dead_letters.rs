@@ -53,7 +53,7 @@ fn i3_rejected_messages_can_be_listed_shown_and_discarded_on_running_node() {
     post_rejected(&node, 3);
     assert_eq!(post(node.address, "in", b"good").status, 200);
     let seqs = wait_for_open(directory, 3);
-    wait_for("the good one", || {
+    wait_for("the valid message", || {
         (lines(&directory.join("out.ndjson")) == ["good"]).then_some(())
     });
 
@@ -172,7 +172,7 @@ fn list_covers_all_workflows_and_other_commands_require_one() {
     }
     let node = NodeProcess::start(directory, &["--mode=standalone"]);
     assert_eq!(post(node.address, "two", b"a\nb").status, 200);
-    let all = wait_for("a dead letter in the list of all", || {
+    let all = wait_for("a dead letter in the global list", || {
         Some(run_json(directory, LIST)).filter(|all| all["open"] == 1)
     });
     assert_eq!(all["letters"][0]["workflow"], "two");
@@ -192,7 +192,7 @@ fn list_covers_all_workflows_and_other_commands_require_one() {
     );
     assert!(
         errors.contains("`hermod dlq show 0 --workflow one`"),
-        "the command to type: {errors}"
+        "no command hint: {errors}"
     );
     let named = [LIST, &["--workflow", "two"]].concat();
     wait_for("a dead letter", || {
@@ -246,7 +246,7 @@ fn local_dlq_commands_are_recorded_in_audit_log() {
     run_json(directory, &["dlq", "discard", "--all", "--output", "json"]);
     let node = NodeProcess::start(directory, &["--mode=standalone", "--grpc-port=off"]);
     let path = "/api/audit?action=dead_letter.discard";
-    let entries = wait_for("both are in the journal", || {
+    let entries = wait_for("both are in the audit log", || {
         let audit_log = call(node.address, &token, "GET", path, &Value::Null).json();
         let entries = audit_log["data"].as_array().unwrap().clone();
         (entries.len() == 2).then_some(entries)

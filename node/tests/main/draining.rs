@@ -70,7 +70,7 @@ fn draining_workflow_rejects_new_messages_and_stops_after_delivery() {
     assert_eq!(post(platform.node.address, "in", b"late"), 503);
 
     post_action(&platform, "start");
-    wait_for("it goes on", || {
+    wait_for("it resumes", || {
         (post(platform.node.address, "in", b"two") == 200).then_some(())
     });
     post_action(&platform, "stop?drain=true");

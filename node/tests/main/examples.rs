@@ -23,7 +23,7 @@ fn go_hermod_readme_walkthrough_succeeds() {
         .env("POSTGRES", postgres.url())
         .env("MYSQL", mariadb.url())
         .output()
-        .expect("the script can be run");
+        .expect("failed to run the script");
     let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
     assert!(output.status.success(), "{stdout}\n{stderr}");
     assert!(!stdout.contains("left out"), "{stdout}");
@@ -48,5 +48,5 @@ fn all_example_bundles_are_valid() {
             );
         }
     }
-    assert!(bundles > 0, "there are ready-made bundles");
+    assert!(bundles > 0, "no example bundles found");
 }

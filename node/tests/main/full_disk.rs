@@ -54,7 +54,7 @@ fn fill_log(node: &NodeProcess, round: &str) -> BTreeSet<String> {
         }
         acknowledged.insert(body);
     }
-    panic!("the log took 100 MB and was never full");
+    panic!("the log accepted 100 MB without filling up");
 }
 
 fn post_until_accepted(node: &NodeProcess, body: &str) {

@@ -32,15 +32,13 @@ fn history_records_outage_and_kill_times_and_counts_every_message() {
         let body = format!("message {number}");
         assert_eq!(post(platform.node.address, "in", body.as_bytes()), 200);
     }
-    let outage = wait_for("the outage is told", || {
-        events(&platform, "sink_away").pop()
-    });
+    let outage = wait_for("the outage event", || events(&platform, "sink_away").pop());
     assert_eq!(
         (&outage["part"], &outage["until_ms"]),
         (&json!("file"), &Value::Null)
     );
     drop(lock);
-    let resolved = wait_for("its end is told", || {
+    let resolved = wait_for("the outage to end", || {
         let event = events(&platform, "sink_away").pop()?;
         event["until_ms"].is_u64().then_some(event)
     });
@@ -60,7 +58,9 @@ fn history_records_outage_and_kill_times_and_counts_every_message() {
         (ingested(&platform) == 4).then_some(())
     });
     platform.restart(directory.path());
-    let downtime = wait_for("the kill is told", || events(&platform, "node_away").pop());
+    let downtime = wait_for("the node-down event", || {
+        events(&platform, "node_away").pop()
+    });
     assert_eq!(downtime["text"], "killed");
     assert!(downtime["until_ms"].as_u64() >= downtime["at_ms"].as_u64());
     assert_eq!(ingested(&platform), 4);
@@ -88,10 +88,10 @@ fn sink_stays_paused_across_restart_and_can_skip_backlog() {
     });
     assert_eq!(post(platform.node.address, "in", b"one"), 200);
     platform.restart(directory.path());
-    wait_for("two are taken", || {
+    wait_for("`two` is accepted", || {
         (post(platform.node.address, "in", b"two") == 200).then_some(())
     });
-    wait_for("both wait", || {
+    wait_for("both are queued", || {
         (sink(&platform)["backlog"] == 2).then_some(())
     });
     assert_eq!(lines(&file), [""; 0]);
@@ -164,7 +164,7 @@ fn retained_messages_can_be_searched_and_resent() {
     let sent = platform.call("POST", &resend_path, &unlisted).json();
     assert_eq!(sent, json!({"sent": 0}));
     let expected = [r#"{"order": 2}"#, r#"{"order": 3}"#];
-    wait_for("two came a second time", || {
+    wait_for("two messages are resent", || {
         let found = lines(&file);
         (found.len() >= 5 && found[found.len() - 2..] == expected).then_some(())
     });

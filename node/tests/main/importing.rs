@@ -75,7 +75,7 @@ fn imported_export_is_valid_document() {
     assert_eq!(
         again.status.code(),
         Some(2),
-        "what a person may have finished stays: {}",
+        "user edits must not be overwritten: {}",
         text(&again.stderr)
     );
 }

@@ -37,7 +37,7 @@ fn send(node: &NodeProcess, headers: &str, body: &[u8]) -> u16 {
 
 fn wait_for_lines(directory: &Path, count: usize) -> Vec<String> {
     let out = directory.join("out.ndjson");
-    wait_for("what was sent", || {
+    wait_for("the sent messages", || {
         (lines(&out).len() >= count).then(|| lines(&out))
     })
 }

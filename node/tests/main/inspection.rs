@@ -91,7 +91,7 @@ fn traces_message_through_unsaved_workflow() {
     let trace = run_trace("text");
     assert_eq!(outcomes(&trace), ["passed", "failed"]);
     assert_eq!(trace["steps"][1]["error"]["pointer"], "/workflow/nodes/1");
-    wait_for("nothing is kept of it", || {
+    wait_for("the workflow is gone", || {
         let list = platform.call("GET", "/api/workflows", &Value::Null);
         (list.json()["total"] == 0).then_some(())
     });

@@ -47,7 +47,7 @@ fn fix_sink(platform: &TestPlatform) {
     let before = get(platform, "/api/workflows/orders")["status"]["version"].clone();
     let started = platform.call("POST", "/api/workflows/orders/start", &json!({}));
     assert_eq!(started.status, 200);
-    wait_for("the workflow runs as it was mended", || {
+    wait_for("the fixed workflow is running", || {
         let status = get(platform, "/api/workflows/orders")["status"].clone();
         (status["state"] == "running" && status["version"] != before).then_some(())
     });
@@ -149,7 +149,7 @@ fn cancelled_job_reports_progress_and_new_job_replays_remainder() {
     fix_sink(&platform);
     let request = json!({"action": "replay", "which": {"all": true}, "rate_per_second": 1});
     let id = start_job(&platform, &request);
-    wait_for("the first ones", || {
+    wait_for("the first messages", || {
         (!delivered_numbers(directory.path()).is_empty()).then_some(())
     });
     let cancelled = platform.call("POST", &format!("/api/jobs/{id}/cancel"), &Value::Null);
@@ -212,13 +212,13 @@ fn replay_uses_edited_payload_and_repeat_failure_links_to_original() {
     let exact = r#"{"total": 9007199254740993.10, "a": 1, "a": 2}"#;
     assert_eq!(replay(seqs[0], exact).status, 204);
     let out = directory.path().join("out.ndjson");
-    wait_for("it is delivered as it was written", || {
+    wait_for("it is delivered unchanged", || {
         (lines(&out) == [exact]).then_some(())
     });
     assert_eq!(
         replay(seqs[0], exact).status / 100,
         4,
-        "it is not open any more"
+        "it is no longer open"
     );
 
     assert_eq!(replay(seqs[1], "still\ntwo").status, 204);
@@ -242,7 +242,7 @@ fn i3_correction_transforms_each_message_and_leaves_failures_open() {
     let directory = tempfile::tempdir().unwrap();
     let platform = platform_with_dead_letters(directory.path(), 6);
     assert_eq!(post(platform.node.address, "in", b"no\nnumber"), 200);
-    wait_for("the seventh", || {
+    wait_for("the seventh entry", || {
         (groups(&platform)["total"] == 7).then_some(())
     });
     fix_sink(&platform);
@@ -265,7 +265,7 @@ fn i3_correction_transforms_each_message_and_leaves_failures_open() {
             .map(|message| message["payload"]["n"].clone())
             .collect()
     };
-    wait_for("the corrected ones", || {
+    wait_for("the corrected messages", || {
         (numbers().len() == 6).then_some(())
     });
     assert_eq!(numbers(), [100, 101, 102, 103, 104, 105]);

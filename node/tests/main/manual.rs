@@ -109,7 +109,7 @@ fn all_documented_commands_succeed() {
     let with_blocks: Vec<_> = with_blocks
         .filter(|(_, blocks)| !blocks.is_empty())
         .collect();
-    assert!(with_blocks.len() > 10, "commands were found");
+    assert!(with_blocks.len() > 10, "too few commands found");
     let broken: Vec<_> = with_blocks
         .iter()
         .filter_map(|(page, blocks)| run_page(page, blocks))

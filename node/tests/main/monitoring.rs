@@ -77,20 +77,17 @@ fn exported_metrics() -> MetricLabels {
         &["--mode=standalone", "--grpc-port", "off"],
     );
     assert_eq!(get(node.address, "/readyz").status, 200);
-    let metrics = wait_for(
-        "a message that was delivered, and the source's word",
-        || {
-            let metrics = text(&get(node.address, "/metrics").body);
-            let needed = [
-                "hermod_source_gauge{",
-                "hermod_engine_processing_duration_seconds_count{",
-            ];
-            needed
-                .iter()
-                .all(|name| metrics.contains(name))
-                .then_some(metrics)
-        },
-    );
+    let metrics = wait_for("the delivery and source metrics", || {
+        let metrics = text(&get(node.address, "/metrics").body);
+        let needed = [
+            "hermod_source_gauge{",
+            "hermod_engine_processing_duration_seconds_count{",
+        ];
+        needed
+            .iter()
+            .all(|name| metrics.contains(name))
+            .then_some(metrics)
+    });
     node.stop();
     let mut series = MetricLabels::new();
     for line in metrics.lines().filter(|line| !line.starts_with('#')) {
@@ -125,7 +122,7 @@ fn dashboard_and_rules_use_only_exported_metrics() {
     let dashboard = fs::read_to_string(directory.join("grafana/hermod.json")).unwrap();
     let mut texts = Vec::new();
     collect_queries(&serde_json::from_str(&dashboard).unwrap(), &mut texts);
-    assert!(texts.len() > 10, "the dashboard has expressions");
+    assert!(texts.len() > 10, "too few dashboard expressions");
     for file in find_files(&directory.join("prometheus"), "yml") {
         texts.push(fs::read_to_string(file).unwrap());
     }

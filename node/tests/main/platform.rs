@@ -182,7 +182,7 @@ fn workflow_created_via_api_runs_and_survives_restart() {
         );
         assert!(
             epoch(fetched) > 1_700_000_000_000,
-            "an epoch is a time at least"
+            "an epoch is at least a timestamp"
         );
         node.stop();
     }
@@ -223,7 +223,7 @@ fn edited_workflow_runs_new_version_and_stopped_workflow_rejects_messages() {
     };
     let saved = put(&headers);
     assert_eq!(saved.status, 200, "{}", text(&saved.body));
-    assert_eq!(put(&headers).status, 412, "the second edit of one version");
+    assert_eq!(put(&headers).status, 412, "a stale edit is rejected");
     wait_for("the change has reached the engine", || {
         (post(address, "in", b"after") == 200 && directory.path().join("other.ndjson").exists())
             .then_some(())
@@ -231,7 +231,7 @@ fn edited_workflow_runs_new_version_and_stopped_workflow_rejects_messages() {
     let stopped = platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     assert_eq!(stopped.status, 200, "{}", text(&stopped.body));
     // Senders must be told to retry, because many give up on a path that returns 404.
-    wait_for("whoever pushes is told to come later", || {
+    wait_for("clients are told to retry later", || {
         let response = TestHttpClient::connect(address)
             .unwrap()
             .post("in", "", b"late");
@@ -330,7 +330,7 @@ fn i10_secrets_are_encrypted_in_store_and_never_exposed() {
     for path in list_files(directory.path()) {
         let bytes = fs::read(&path).unwrap();
         let found = bytes.windows(7).any(|part| part == b"hunter2");
-        assert!(!found, "the secret stands in {}", path.display());
+        assert!(!found, "secret found in {}", path.display());
     }
 }
 
@@ -427,7 +427,7 @@ fn node_reuses_previous_store_without_flags() {
     first.run(&webhook_to_file());
     first.node.stop();
     let node = TestPlatform::start_node(directory.path(), &[]);
-    wait_for("it has its workflow", || {
+    wait_for("its workflow is running", || {
         (post(node.address, "in", b"again") == 200).then_some(())
     });
     node.stop();

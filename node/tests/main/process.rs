@@ -109,10 +109,10 @@ impl NodeProcess {
             .stdout(Stdio::null())
             .stderr(File::create(&stderr_path).unwrap());
         let mut child = command.spawn().unwrap();
-        let address = wait_for("a node that is ready", || {
+        let address = wait_for("the node to be ready", || {
             if let Some(status) = child.try_wait().unwrap() {
                 panic!(
-                    "node ended with {status}: {}",
+                    "node exited with {status}: {}",
                     fs::read_to_string(&stderr_path).unwrap()
                 );
             }
@@ -154,7 +154,7 @@ impl NodeProcess {
     }
 
     pub(crate) fn wait(&mut self) -> ExitStatus {
-        wait_for("a node to end", || self.child.try_wait().unwrap())
+        wait_for("the node to exit", || self.child.try_wait().unwrap())
     }
 
     /// Sends SIGTERM and asserts that the node exits cleanly.

@@ -87,7 +87,7 @@ fn data_directory_of_every_release_opens_intact() {
 
             // The backlog is delivered completely, in order, and before newer messages. The stored
             // secret is still valid.
-            let sent = wait_for("the webhook is there", || {
+            let sent = wait_for("the webhook is up", || {
                 let headers = format!("x-webhook-signature: {SIGNATURE}\r\n");
                 let mut client = TestHttpClient::connect(node.address).unwrap();
                 let response = client.post("waiting", &headers, br#"{"n":21}"#).unwrap();
@@ -106,11 +106,7 @@ fn data_directory_of_every_release_opens_intact() {
             let headers = "content-type: application/json\r\n";
             let login = login.to_string();
             let response = client.request("POST", "/api/login", headers, login.as_bytes());
-            assert_eq!(
-                response.unwrap().status,
-                200,
-                "{context}: the person is there"
-            );
+            assert_eq!(response.unwrap().status, 200, "{context}: the user exists");
 
             let list_args = ["dlq", "list", "--workflow", "refused", "--output", "json"];
             let dead_letters = run_json(directory, &list_args);

@@ -47,7 +47,7 @@ fn corrupt_log(log: &Path, needle: &str) {
             return fs::write(&path, bytes).unwrap();
         }
     }
-    panic!("{needle} is in no segment");
+    panic!("{needle} not in any segment");
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn testing_webhook_does_not_close_running_one() {
         assert_eq!(tested.json()["ok"], true, "{path}");
         assert_eq!(post(address, "in", b"after"), 200);
     }
-    wait_for("all four are there", || {
+    wait_for("all four messages", || {
         (lines(&directory.path().join("out.ndjson")).len() == 4).then_some(())
     });
     platform.node.stop();
@@ -121,7 +121,7 @@ fn messages_do_not_cause_metadata_store_writes() {
         let status = post(platform.node.address, "in", format!("{number}").as_bytes());
         assert_eq!(status, 200);
     }
-    wait_for("all are there", || {
+    wait_for("all messages", || {
         (lines(&directory.path().join("out.ndjson")).len() == 500).then_some(())
     });
     // Allow for lease renewals, worker heartbeats and one status update per second.

@@ -50,7 +50,7 @@ fn second_signal_forces_exit_and_acknowledged_messages_survive() {
         assert!(rejected.header("retry-after").is_some());
         assert_eq!(get(node.address, "/livez").status, 200);
         let ready = get(node.address, "/readyz");
-        assert_eq!(ready.status, 503, "nobody is to be sent here any more");
+        assert_eq!(ready.status, 503, "must no longer report ready");
         assert_eq!(ready.json()["checks"]["registry"]["draining"], true);
 
         node.signal(signal);
@@ -100,7 +100,7 @@ fn start_and_stop(sink: &Value, drain_timeout: &str, is_idle: bool) {
         let arguments = [start, &["--drain-timeout", drain_timeout]].concat();
         let node = NodeProcess::start(directory.path(), &arguments);
         if !is_idle {
-            wait_for("a message is kept", || {
+            wait_for("a message is stored", || {
                 (post(node.address, "in", b"kept").status == 200).then_some(())
             });
         }

@@ -58,7 +58,7 @@ fn sql(url: &str, statements: &str) -> Result<String, String> {
         .args([statements, url])
         .stdin(Stdio::null())
         .output()
-        .expect("`psql` can be run");
+        .expect("failed to run `psql`");
     if output.status.success() {
         Ok(text(&output.stdout).trim_end().to_owned())
     } else {
@@ -289,7 +289,7 @@ fn sweep(server: &mut PostgresTestServer, seed: u64, rounds: u64) {
             let errors = platform.node.stderr();
             let errors: Vec<_> = errors.lines().rev().take(20).collect();
             panic!(
-                "seed {seed}: the copy is not what the source is\n{difference}\n{}\n{}",
+                "seed {seed}: the target differs from the source\n{difference}\n{}\n{}",
                 text(&status.body),
                 errors.join("\n")
             );

@@ -37,13 +37,13 @@ fn i1_test_message_is_accepted_like_any_other_or_rejected_with_reason() {
             .is_some_and(|id| !id.is_empty())
     );
     let file = directory.path().join("out.ndjson");
-    wait_for("it alone is delivered", || {
+    wait_for("only it is delivered", || {
         (lines(&file) == [r#"{"total": 12.50}"#]).then_some(())
     });
 
     let stopped = platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     assert_eq!(stopped.status, 200);
-    wait_for("the stop is named", || {
+    wait_for("a `stopped` error", || {
         let rejected = send(config["api_key"].clone());
         (rejected.status == 503 && text(&rejected.body).contains("is stopped")).then_some(())
     });
@@ -85,7 +85,7 @@ fn i1_webhook_and_graphql_accept_test_message_with_separate_ingress_listener() {
         let accepted = send(CREDENTIAL);
         assert_eq!(accepted.status, 200, "{}", text(&accepted.body));
         let file = directory.path().join("out.ndjson");
-        wait_for("it alone is delivered", || {
+        wait_for("only it is delivered", || {
             (lines(&file) == [payload]).then_some(())
         });
 

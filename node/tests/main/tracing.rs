@@ -36,7 +36,9 @@ fn trace_is_propagated_and_exported_to_collector() {
     let mut client = TestHttpClient::connect(node.address).unwrap();
     let headers = format!("traceparent: 00-{trace_hex}-00f067aa0ba902b7-01\r\ntracestate: a=b\r\n");
     assert_eq!(client.post("in", &headers, b"{}").unwrap().status, 200);
-    let request = wait_for("the service is asked", || service.seen().into_iter().next());
+    let request = wait_for("the service is called", || {
+        service.seen().into_iter().next()
+    });
     let traceparent = request.header("traceparent").unwrap();
     assert!(
         traceparent.starts_with(&format!("00-{trace_hex}-"))
@@ -58,7 +60,7 @@ fn trace_is_propagated_and_exported_to_collector() {
         .windows(16)
         .filter(|part| *part == trace)
         .count();
-    assert_eq!(count, 2, "taken in, and sent");
+    assert_eq!(count, 2, "ingested and sent");
     node.stop();
     wait_for_export("/v1/metrics", b"hermod_engine_sink_writes_total");
 }

@@ -206,14 +206,14 @@ mod tests {
         assert_eq!(
             read_after(&fresh, &id("a", 4)),
             (true, vec![]),
-            "nobody knows"
+            "a gap is possible"
         );
         let next = ring(5..7);
         assert_eq!(read_after(&next, &id("a", 4)), (false, texts(&["5", "6"])));
         assert!(read_after(&next, &id("a", 3)).0);
         assert!(
             read_after(&next, &fresh.read(None).place).0,
-            "of another ring"
+            "from another ring"
         );
     }
 

@@ -35,7 +35,7 @@ fn publish(broadcast: &BroadcastPublisher, stream: &str, seq: u64) -> Result<(),
 
 fn rejection_reason(offered: Result<BroadcastPublisher, ConnectorError>) -> String {
     match offered {
-        Ok(_) => panic!("it is offered"),
+        Ok(_) => panic!("expected a rejection"),
         Err(error) => error.report(),
     }
 }
@@ -49,7 +49,7 @@ async fn stream_belongs_to_one_sink_and_conflict_names_owner() {
     let error = rejection_reason(hub.offer(offer(), &context("b", "b/1")));
     assert!(error.contains("sink `sink` of workflow `a`"), "{error}");
     drop(first);
-    assert!(hub.find("orders").is_some(), "it has another handle");
+    assert!(hub.find("orders").is_some(), "another handle remains");
     drop(again);
     assert!(hub.find("orders").is_none() && hub.find_last("orders").is_some());
     hub.offer(offer(), &context("b", "b/1")).unwrap();

@@ -178,6 +178,10 @@ mod tests {
         reservations.pop();
         reservations.push(receive(&budget, BODY_BYTES_MAX).await.unwrap());
         reservations.clear();
-        assert_eq!(budget.used.load(Ordering::Relaxed), 0, "all is given back");
+        assert_eq!(
+            budget.used.load(Ordering::Relaxed),
+            0,
+            "budget fully released"
+        );
     }
 }

@@ -105,7 +105,7 @@ mod tests {
         assert_eq!(
             serials.try_reserve(1),
             None,
-            "the oldest is still under way"
+            "the oldest is still in flight"
         );
         drop(first);
         assert_eq!(serials.try_reserve(1_024), Some(4_096));

@@ -162,7 +162,7 @@ fn audit(action: &'static str) -> AuditAction {
 fn object(value: Value) -> Map<String, Value> {
     match value {
         Value::Object(map) => map,
-        other => panic!("no object: {other}"),
+        other => panic!("not an object: {other}"),
     }
 }
 
@@ -308,7 +308,7 @@ async fn declared_bundle_sets_active_flag_and_is_recorded_atomically() {
             .await
             .unwrap()
             .is("active"),
-        "all or none"
+        "all or nothing"
     );
     registry
         .declare_bundle("w", declared(false), Vec::new(), StoreTransaction::new())

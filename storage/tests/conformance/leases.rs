@@ -56,7 +56,7 @@ pub(super) async fn i5_expired_lease_is_stolen_under_higher_epoch(fixture: &mut 
     };
     assert!(
         second.until_ms - LONG_MS >= first.until_ms,
-        "stolen before its end"
+        "stolen before expiry"
     );
     assert!(second.epoch > first.epoch);
     assert_eq!(
@@ -123,7 +123,7 @@ pub(super) async fn i5_renewal_requires_matching_owner_and_epoch(fixture: &mut d
 pub(super) async fn expired_lease_is_renewable_until_taken_over(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let grant = acquire_ok(&*store, "l", &A, SHORT_MS).await;
-    wait_until("the lease ends", || async {
+    wait_until("the lease expires", || async {
         store.now_ms() > grant.until_ms
     })
     .await;

@@ -17,7 +17,7 @@ async fn wait_for_events(watch: &mut StoreWatch, count: usize) -> Vec<StoreEvent
     let mut events = Vec::new();
     while events.len() < count {
         let more = tokio::time::timeout(Duration::from_secs(20), watch.changed()).await;
-        events.extend(more.expect("no event comes"));
+        events.extend(more.expect("no event received"));
     }
     events
 }

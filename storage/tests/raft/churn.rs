@@ -57,7 +57,7 @@ async fn writer(
                 let found = node
                     .get(&super::cluster::key(&id), ReadConsistency::Local)
                     .await;
-                assert!(!matches!(found, Ok(None)), "`{id}` is not read back");
+                assert!(!matches!(found, Ok(None)), "cannot read back `{id}`");
                 outcomes.lock().unwrap().acknowledged.insert(id);
             }
             Err(error) if error.kind() == hermod_storage::StoreErrorKind::Unavailable => {
@@ -131,9 +131,9 @@ async fn acknowledged_writes_are_applied_exactly_once() {
     for node in &cluster.nodes {
         let found = all_ids(node).await;
         let lost: Vec<_> = outcomes.acknowledged.difference(&found).collect();
-        assert!(lost.is_empty(), "answered and lost: {lost:?}");
+        assert!(lost.is_empty(), "acknowledged but lost: {lost:?}");
         let phantoms: Vec<_> = outcomes.rejected.intersection(&found).collect();
-        assert!(phantoms.is_empty(), "refused and done: {phantoms:?}");
+        assert!(phantoms.is_empty(), "rejected but applied: {phantoms:?}");
     }
     cluster.close().await;
 }

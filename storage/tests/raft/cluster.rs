@@ -101,7 +101,7 @@ impl TestCluster {
     /// Waits until all nodes have applied the same entries.
     pub(crate) async fn wait_for_convergence(&self) {
         let at = |node: &Arc<RaftStore>| (node.health().revision, node.status().applied);
-        wait_until("all nodes are alike", || {
+        wait_until("all nodes converge", || {
             let first = at(&self.nodes[0]);
             let last = self.nodes[0].status().last_log;
             first.1 == last && self.nodes.iter().all(|node| at(node) == first)

@@ -99,7 +99,7 @@ async fn wiped_node_cannot_reuse_its_name_until_removed() {
             .await
             .is_some()
     );
-    wait_until("it has a vote", || {
+    wait_until("it is a voter", || {
         let members = fresh.status().members;
         members.len() == 3 && members.iter().all(|member| member.voter)
     })

@@ -71,7 +71,7 @@ async fn isolated_leader_rejects_writes_while_majority_continues() {
     );
     let stuck = stuck.await.unwrap().unwrap_err();
     assert_eq!(stuck.kind(), StoreErrorKind::Unknown);
-    wait_until("the old leader knows", || {
+    wait_until("the old leader is read-only", || {
         !cluster.nodes[old].health().writable
     })
     .await;
@@ -80,7 +80,7 @@ async fn isolated_leader_rejects_writes_while_majority_continues() {
     assert_eq!(rejected.kind(), StoreErrorKind::Unavailable);
 
     cluster.network.heal();
-    wait_until("the old leader follows", || {
+    wait_until("the old leader rejoins", || {
         cluster.nodes[old].health().writable
     })
     .await;
@@ -114,7 +114,7 @@ async fn leader_that_cannot_receive_does_not_block_election() {
     write(&cluster.nodes[others[0]], "after").await;
     write(&cluster.nodes[others[1]], "after-2").await;
     cluster.network.heal();
-    wait_until("the old leader follows", || {
+    wait_until("the old leader rejoins", || {
         cluster.nodes[old].health().writable
     })
     .await;
@@ -135,19 +135,19 @@ async fn command_with_lost_response_is_applied_once() {
     let submitted = TaskTracker::new()
         .spawn(async move { node.submit(put("once", ObjectPrecondition::Absent)).await });
     // The command is applied, but its response is lost.
-    wait_until("it is done", || {
+    wait_until("it is applied", || {
         cluster.nodes[follower].health().revision > before
     })
     .await;
     let log = cluster.nodes[leader].status().last_log;
-    wait_until("it was tried again", || {
+    wait_until("it is retried", || {
         cluster.nodes[leader].status().last_log > log
     })
     .await;
     cluster.network.heal();
     let responses = submitted.await.unwrap().unwrap();
     let OperationOutcome::Committed { revision } = responses[0] else {
-        panic!("applied again, and refused: {responses:?}");
+        panic!("reapplied and rejected: {responses:?}");
     };
     let object = read(&cluster.nodes[follower], "once", ReadConsistency::Latest).await;
     assert_eq!(object.unwrap().version, revision);
@@ -228,10 +228,7 @@ async fn panic_in_apply_stops_only_that_node() {
                 let StoreOperation::Commit(transaction) = operation else {
                     return;
                 };
-                assert!(
-                    transaction.entries.is_empty(),
-                    "this one cannot be done here"
-                );
+                assert!(transaction.entries.is_empty(), "injected apply failure");
             }));
         }
     })
@@ -242,7 +239,7 @@ async fn panic_in_apply_stops_only_that_node() {
     let responses = cluster.nodes[0].submit(vec![StoreOperation::Commit(transaction)]);
     let failed = tokio::time::timeout(Duration::from_secs(20), cluster.nodes[1].failed());
     let (responses, failed) = tokio::join!(responses, failed);
-    failed.expect("the store says that it has stopped");
+    failed.expect("the store reports that it stopped");
     if let Err(error) = responses {
         // The node that panicked was the leader, so the response was lost.
         assert_eq!(error.kind(), StoreErrorKind::Unknown);
@@ -310,7 +307,7 @@ async fn lagging_member_catches_up_from_snapshot() {
         done.unwrap();
     }
     let behind = cluster.nodes[lagging].status().last_log;
-    wait_until("the log is let go of", || {
+    wait_until("the log is purged", || {
         cluster.nodes[leader].status().purged > behind
     })
     .await;

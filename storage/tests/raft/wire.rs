@@ -152,7 +152,7 @@ async fn tls_cluster_survives_node_crash_restart_removal_and_rejoin() {
     }
 
     // Kill the leader. The others continue, and it catches up after a restart.
-    wait_until("one leads", || nodes.iter().any(TlsNode::is_leader)).await;
+    wait_until("there is a leader", || nodes.iter().any(TlsNode::is_leader)).await;
     let killed = nodes.iter().position(TlsNode::is_leader).unwrap();
     drop(nodes.remove(killed));
     write(&nodes[0].raft, "without-one").await;
@@ -215,7 +215,7 @@ async fn node_without_cluster_secret_is_rejected_and_cannot_join() {
         matches!(rejected, RpcError::Unreachable { .. }),
         "{rejected}"
     );
-    wait_until("the refusal is counted", || rejections() > 0).await;
+    wait_until("the rejection is counted", || rejections() > 0).await;
 
     let options = RaftOptions {
         address: Some("127.0.0.1:1".into()),
@@ -225,7 +225,7 @@ async fn node_without_cluster_secret_is_rejected_and_cannot_join() {
     };
     let outsider = open_unlocked(&options).await.unwrap();
     let before = rejections();
-    wait_until("it has asked again", || rejections() > before).await;
+    wait_until("it has retried", || rejections() > before).await;
     assert_eq!(outsider.cluster(), 0);
     outsider.close().await;
     let closed = outsider.ready().await.unwrap_err();

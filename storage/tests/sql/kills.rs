@@ -105,7 +105,7 @@ async fn survives_kills<S: KillableServer>() {
         wait_until("the nodes notice", is_blocked).await;
         server.rise();
         let is_writable = || async { stores.iter().all(|store| store.health().writable) };
-        wait_until("the nodes go on", is_writable).await;
+        wait_until("the nodes recover", is_writable).await;
     }
     stop.store(true, Ordering::SeqCst);
     let mut counts = [0; 3];
@@ -127,7 +127,7 @@ async fn survives_kills<S: KillableServer>() {
     let all = ObjectRange::all(ObjectKind::Setting);
     let expected = stores[0].list(&all, ReadConsistency::Latest).await.unwrap();
     for store in &stores {
-        wait_until("it knows everything", || async {
+        wait_until("it has caught up", || async {
             store.list(&all, ReadConsistency::Local).await.unwrap() == expected
         })
         .await;

@@ -60,6 +60,6 @@ async fn interrupted_first_start_is_rolled_back_and_redone() {
     drop(journal);
 
     let store = open(&path).await;
-    assert_ne!(store.id(), first, "what was written of it is taken back");
+    assert_ne!(store.id(), first, "the partial write is rolled back");
     store.close().await;
 }

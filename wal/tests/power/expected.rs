@@ -38,7 +38,7 @@ impl PayloadId {
         number[..prefix_len].copy_from_slice(&bytes[..prefix_len]);
         assert!(
             bytes.chunks(8).all(|chunk| *chunk == number[..chunk.len()]),
-            "a payload that nobody wrote"
+            "payload was never written"
         );
         Self(bytes.len(), u64::from_le_bytes(number))
     }

@@ -257,7 +257,7 @@ impl<'a> PowerLossTrial<'a> {
             let differences = states.iter().map(|state| found.difference(state));
             let nearest = differences.min_by_key(String::len).unwrap_or_default();
             panic!(
-                "{options:?}: none of {} legal states, the nearest differs in\n{nearest}",
+                "{options:?}: matches none of {} legal states; the nearest differs in\n{nearest}",
                 states.len()
             );
         }

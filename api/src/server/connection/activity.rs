@@ -152,7 +152,7 @@ mod tests {
         assert_eq!(
             time_to_deadline(),
             HEAD,
-            "the first head is waited for no longer"
+            "the first header timeout is unchanged"
         );
         drop(activity.begin());
         activity.state.store(10_000 << 1, Ordering::Relaxed);
@@ -164,10 +164,10 @@ mod tests {
             Duration::from_millis(head_started >> 1) + HEAD
         );
         activity.record_read();
-        assert_eq!(state(), head_started, "a slow head wins no time");
+        assert_eq!(state(), head_started, "slow headers get no extra time");
         let guard = activity.begin();
         activity.record_read();
-        assert_eq!(state(), BUSY, "a body is no head");
+        assert_eq!(state(), BUSY, "a body is not a header");
         drop(guard);
         assert_eq!(state() & 1, 0);
     }

@@ -119,7 +119,7 @@ async fn health_tracks_log_state_and_watch_ends_on_shutdown() {
     server.stop.cancel();
     assert!(
         watch.next().await.is_none(),
-        "a watch does not hold up the end"
+        "a watch must not block shutdown"
     );
     server.task.await.unwrap();
 }

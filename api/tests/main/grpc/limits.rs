@@ -32,7 +32,7 @@ async fn i9_rejects_message_larger_than_any_source_accepts() {
     assert!(intake.payloads().is_empty());
     assert!(
         publish(&channel, request_to("orders")).await.is_ok(),
-        "the connection goes on"
+        "the connection stays open"
     );
 }
 

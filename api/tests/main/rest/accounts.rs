@@ -243,7 +243,7 @@ async fn api_tokens_are_shown_once_and_authenticate() {
         201
     );
     let nested = api.post(&token_client, "/api/tokens", &request).await;
-    assert_eq!(nested.status, 403, "a token makes no token");
+    assert_eq!(nested.status, 403, "a token cannot create tokens");
     let listed = api.get(&bob, "/api/tokens").await.json();
     assert_eq!(listed["data"][0]["id"], id);
     assert!(!listed.to_string().contains(&token[4..]));
@@ -301,7 +301,7 @@ async fn token_scopes_are_validated_and_listed() {
         let listed = api.get(&ann, "/api/tokens").await.json();
         let mut listed = listed["data"].as_array().unwrap().iter();
         let shown = listed.find(|token| token["id"] == created.json()["id"]);
-        assert_eq!(shown.unwrap()["scopes"], scopes, "all where none is named");
+        assert_eq!(shown.unwrap()["scopes"], scopes, "defaults to all scopes");
     }
 }
 

@@ -41,7 +41,7 @@ async fn creates_reads_updates_and_deletes_connectors() {
     let wildcard = api
         .put(&ann.clone().with("if-match", "*"), "/api/sinks/s", &body)
         .await;
-    assert_eq!(wildcard.status, 400, "it does not say what was seen");
+    assert_eq!(wildcard.status, 400, "a wildcard names no version");
     let renamed = json!({"id": "t", "type": "http"});
     let renamed = api
         .put(&ann.if_match(&changed), "/api/sinks/s", &renamed)
@@ -113,7 +113,7 @@ async fn i10_secrets_are_encrypted_and_never_returned() {
     assert_eq!(config["headers"]["x-key"], json!({"$secret": "set"}));
     assert_eq!(
         config["headers"]["x-env"], "${env:KEY}",
-        "a reference is no secret"
+        "a reference is not a secret"
     );
 
     // A secret is unchanged if its placeholder is sent back, or if it is omitted.
@@ -129,7 +129,10 @@ async fn i10_secrets_are_encrypted_and_never_returned() {
         200
     );
     let tested = api.platform.tested.lock().unwrap().pop().unwrap();
-    assert_eq!(tested["config"]["token"], SECRET, "a probe has it unsealed");
+    assert_eq!(
+        tested["config"]["token"], SECRET,
+        "a probe gets it decrypted"
+    );
     assert_eq!(tested["config"]["headers"]["x-key"], SECRET);
     let null = json!({"type": "http", "config": {"url": "u", "token": null, "headers": {}}});
     let null = api.put(&ann.if_match(&part), "/api/sinks/s", &null).await;
@@ -200,7 +203,7 @@ async fn i10_secret_in_array_does_not_move_to_another_element() {
     let reordered = api.put(&ann.if_match(&same), "/api/sinks/s", &echoed).await;
     assert_eq!(reordered.status, 422);
     let errors = reordered.json()["errors"].as_array().unwrap().len();
-    assert_eq!(errors, 2, "both have to be given again");
+    assert_eq!(errors, 2, "both must be entered again");
     let absent = json!({"type": "http", "config": {"hosts": [{"name": "b"}, {"name": "a"}]}});
     let absent = api.put(&ann.if_match(&same), "/api/sinks/s", &absent).await;
     assert_eq!(absent.status, 200);
@@ -259,7 +262,7 @@ async fn bodies_are_validated_and_size_limited() {
         (422, "HMD-0125".to_owned())
     );
     let errors = response.json()["errors"].as_array().unwrap().clone();
-    assert!(errors.len() >= 2, "everything at once: {errors:?}");
+    assert!(errors.len() >= 2, "all errors at once: {errors:?}");
     assert!(errors.iter().any(|error| error["pointer"] == "/email"));
     let text = ann.clone().with("content-type", "text/plain");
     let response = api.send(&text, "POST", "/api/sources", "{}").await;
@@ -297,7 +300,7 @@ async fn bodies_are_validated_and_size_limited() {
     let response = api.post(&ann, "/api/sources", &large).await;
     assert_eq!(
         response.status, 413,
-        "a document is smaller than a body may be"
+        "the document limit is below the body limit"
     );
 }
 

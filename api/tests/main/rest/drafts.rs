@@ -29,12 +29,12 @@ async fn drafts_are_per_user_and_list_other_authors() {
     assert_eq!(saved_draft.json()["base_version"], 1);
     assert!(saved_draft.json()["changed_ms"].as_u64().unwrap() > 0);
 
-    assert!(!has_draft(&api, &bob).await, "a draft is one's own");
+    assert!(!has_draft(&api, &bob).await, "drafts are private");
     let others = api.get(&bob, "/api/workflows/w/drafts").await.json();
     assert_eq!(others["data"][0]["user"], "ann");
     assert_eq!(others["data"][0]["base_version"], 1);
     let others = api.get(&ann, "/api/workflows/w/drafts").await.json();
-    assert_eq!(others["data"], json!([]), "one is not somebody else");
+    assert_eq!(others["data"], json!([]), "other users see no drafts");
 
     api.put(&bob, PATH, &json!({"document": {"mine": true}}))
         .await;
@@ -50,7 +50,7 @@ async fn drafts_are_per_user_and_list_other_authors() {
     let entries = api.registry.entries(&AuditQuery::default()).await.unwrap();
     let is_draft =
         |entry: &hermod_storage::AuditEntry| entry.draft.entity_kind == ObjectKind::Draft.as_str();
-    assert!(!entries.iter().any(is_draft), "drafts are not journaled");
+    assert!(!entries.iter().any(is_draft), "drafts are not audit-logged");
 }
 
 #[tokio::test]
@@ -105,7 +105,7 @@ async fn i9_draft_count_and_size_are_limited() {
     let again = api
         .put(&ann, "/api/workflows/w0/draft", &sample_draft())
         .await;
-    assert_eq!(again.status, 200, "one that is there can be written");
+    assert_eq!(again.status, 200, "an existing draft can be updated");
     let large = json!({"document": {"text": "x".repeat(1 << 20)}});
     let large = api.put(&ann, "/api/workflows/w0/draft", &large).await;
     assert_eq!(large.status, 413);

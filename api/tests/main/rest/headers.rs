@@ -40,7 +40,7 @@ async fn every_response_has_security_headers() {
     assert_eq!(
         response.header("strict-transport-security"),
         Some("max-age=63072000"),
-        "other hosts are none of ours"
+        "HSTS must not cover other hosts"
     );
 }
 

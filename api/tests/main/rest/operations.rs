@@ -27,7 +27,7 @@ async fn lists_shows_and_replays_dead_letters_across_nodes() {
     assert_eq!(page["data"][0]["seq"], 1);
     assert!(
         page["data"][0].get("message").is_none(),
-        "a list has no messages"
+        "the list omits messages"
     );
     assert_eq!(page["nodes"][1], json!({"node": "n2", "answered": false}));
     let one = api.get(&ann, &format!("{path}/n1/2")).await.json();
@@ -180,7 +180,7 @@ async fn i10_settings_redact_secrets() {
     assert_eq!(
         listed["data"].as_array().unwrap().len(),
         1,
-        "its own do not show"
+        "its own are not listed"
     );
     assert_eq!(
         api.get(&ann, "/api/settings/.administrators").await.status,
@@ -263,7 +263,7 @@ async fn event_stream_reports_changes() {
     assert_eq!(
         event(&mut client, "status").await,
         json!([]),
-        "what there is comes at once"
+        "current state is sent at once"
     );
     let status = WorkflowStatus::new("w", WorkflowState::Running, 1);
     api.platform.statuses.lock().unwrap().push(status);
@@ -360,6 +360,6 @@ fn ui_openapi_document_is_up_to_date() {
     let stored = std::fs::read_to_string(&file).unwrap();
     assert!(
         stored == current,
-        "ui/openapi.json is old: run this test with UPDATE=1, then `npm run api` in ui/"
+        "ui/openapi.json is stale: run this test with UPDATE=1, then `npm run api` in ui/"
     );
 }

@@ -22,7 +22,7 @@ pub(super) fn operations() -> Vec<(String, String, Value)> {
             all.push((method.to_uppercase(), path, operation.clone()));
         }
     }
-    assert!(all.len() > 60, "the document has all routes: {}", all.len());
+    assert!(all.len() > 60, "the spec lists all routes: {}", all.len());
     all
 }
 
@@ -53,7 +53,7 @@ fn allowed(role: &str, caller_role: AccessRole) -> bool {
         "Public" | "Own" | "Viewer" => true,
         "Editor" => caller_role >= AccessRole::Editor,
         "Administrator" | "Registration" => caller_role >= AccessRole::Administrator,
-        other => panic!("a role that nobody knows: {other}"),
+        other => panic!("unknown role: {other}"),
     }
 }
 
@@ -79,7 +79,7 @@ async fn every_route_enforces_its_required_role() {
         assert_eq!(
             (status, code.as_str()),
             (401, "HMD-0133"),
-            "{name} as nobody"
+            "{name} as anonymous"
         );
         for caller_role in AccessRole::ALL {
             // Some routes revoke the calling session, so each call gets a new one.
@@ -93,7 +93,10 @@ async fn every_route_enforces_its_required_role() {
                 } else {
                     "HMD-0120"
                 };
-                assert_eq!(code, denial_code, "{name} as {caller_role} without a proof");
+                assert_eq!(
+                    code, denial_code,
+                    "{name} as {caller_role} without a CSRF token"
+                );
                 let wrong = TestCaller {
                     csrf: Some("0".repeat(64)),
                     ..caller.clone()
@@ -101,7 +104,7 @@ async fn every_route_enforces_its_required_role() {
                 let (_, code) = call_route(&api, &wrong, &method, &path).await;
                 assert_eq!(
                     code, denial_code,
-                    "{name} as {caller_role} with a wrong proof"
+                    "{name} as {caller_role} with a bad CSRF token"
                 );
             }
             let (status, code) = call_route(&api, &caller, &method, &path).await;

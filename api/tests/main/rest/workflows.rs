@@ -247,7 +247,7 @@ async fn export_redacts_secrets_and_import_is_atomic() {
     );
 
     let again = api.post(&ann, "/api/workflows/import", &bundle).await;
-    assert_eq!(again.status, 409, "nothing is replaced without being asked");
+    assert_eq!(again.status, 409, "nothing is overwritten unless requested");
     let replaced = api
         .post(&ann, "/api/workflows/import?replace=true", &bundle)
         .await;
@@ -274,7 +274,7 @@ async fn export_redacts_secrets_and_import_is_atomic() {
     assert_eq!(
         imported.json()["active"],
         false,
-        "what is imported does not start by itself"
+        "imported workflows do not auto-start"
     );
     assert_eq!(other.get(&bob, "/api/sources/in").await.status, 200);
 }

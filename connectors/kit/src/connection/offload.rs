@@ -115,7 +115,10 @@ mod tests {
     async fn panic_causes_permanent_internal_error() {
         let mut offload: BlockingState<i32, i32> = BlockingState::new(0);
         for _ in 0..2 {
-            let error = offload.run(|_| panic!("as intended")).await.unwrap_err();
+            let error = offload
+                .run(|_| panic!("intentional panic"))
+                .await
+                .unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Internal);
         }
     }

@@ -391,7 +391,9 @@ mod tests {
             paused_until: Instant::now(),
             prepared: watch::Sender::default(),
         };
-        copier.reads.spawn(async { panic!("as a library may") });
+        copier
+            .reads
+            .spawn(async { panic!("simulated library panic") });
         let error = copier.wait().await.unwrap_err();
         assert_eq!(error.kind(), ErrorKind::Internal);
     }

@@ -96,7 +96,7 @@ fn factory(server: &dyn TestServer, database: &str, overrides: &Value) -> Watche
             factory,
             canary: Arc::new(server.canary_on(database)),
         },
-        SourceOpener::Push { .. } => panic!("it is a source that is read"),
+        SourceOpener::Push { .. } => panic!("expected a pull source"),
     }
 }
 
@@ -134,12 +134,12 @@ impl CdcReader {
 
     async fn batch(&mut self, limit: ReadLimit) -> Result<Vec<Message>, ConnectorError> {
         let read = tokio::time::timeout(Duration::from_secs(30), self.source.read(limit));
-        match read.await.expect("something comes")? {
+        match read.await.expect("read timed out")? {
             ReadOutcome::Batch(batch) => {
                 self.position = Some(batch.position);
                 Ok(batch.messages)
             }
-            ReadOutcome::End => panic!("a log has no end"),
+            ReadOutcome::End => panic!("unexpected end of binlog"),
         }
     }
 

@@ -164,7 +164,7 @@ fn encode_row(
 
 fn missing_key_error(operation: &str, column: &PgTargetColumn) -> String {
     format!(
-        "the message is {} {operation} without a value for the key `{}`",
+        "the message is {} {operation} with no value for key column `{}`",
         if operation == "update" { "an" } else { "a" },
         column.name
     )

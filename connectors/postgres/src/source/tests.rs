@@ -116,7 +116,7 @@ impl<'a> CdcFixture<'a> {
             PostgresCdcSource::open(self.config.clone(), position, self.context()),
         )
         .await
-        .expect("a capture opens in time")
+        .expect("opening the source timed out")
     }
 
     /// Opens the source without an initial snapshot.
@@ -132,7 +132,7 @@ impl<'a> CdcFixture<'a> {
         let text = self.server.psql(&format!(
             "SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = '{name}'"
         ));
-        text.parse().expect("the slot has a place")
+        text.parse().expect("the slot has a position")
     }
 }
 
@@ -146,29 +146,29 @@ async fn read(source: &mut PostgresCdcSource, count: usize) -> (Vec<Message>, Po
         };
         let read = timeout(TIMEOUT, source.read(limit)).await;
         let read =
-            read.unwrap_or_else(|_| panic!("{} of {count} messages came: {all:?}", all.len()));
+            read.unwrap_or_else(|_| panic!("received {} of {count} messages: {all:?}", all.len()));
         match read.unwrap_or_else(|error| panic!("{}", error.report())) {
             ReadOutcome::Batch(batch) => {
                 all.extend(batch.messages);
                 position = Some(batch.position);
             }
-            ReadOutcome::End => panic!("a capture has no end"),
+            ReadOutcome::End => panic!("CDC ended unexpectedly"),
         }
     }
     (all, position.expect("something was read"))
 }
 
 fn payload(message: &Message) -> String {
-    String::from_utf8(message.payload.bytes().to_vec()).expect("JSON is text")
+    String::from_utf8(message.payload.bytes().to_vec()).expect("JSON is UTF-8")
 }
 
 fn key(message: &Message) -> String {
     let key = message.key.as_ref().expect("the table has a key");
-    String::from_utf8(key.to_vec()).expect("a key is text")
+    String::from_utf8(key.to_vec()).expect("the key is UTF-8")
 }
 
 fn decode_position(position: &Position) -> PostgresCdcPosition {
-    position.decode().expect("a position of ours")
+    position.decode().expect("a valid position")
 }
 
 /// The rows that an upserting sink would hold. Columns that a change omits keep their values.
@@ -205,7 +205,7 @@ impl UpsertReplica {
 fn table_contents(fixture: &CdcFixture<'_>) -> UpsertReplica {
     let rows = fixture.run("SELECT id || chr(9) || to_json(t) FROM t");
     let row = |line: &str| {
-        let (key, row) = line.split_once('\t').expect("a tab parts them");
+        let (key, row) = line.split_once('\t').expect("tab-separated fields");
         (
             key.to_owned(),
             serde_json::from_str(row).expect("the server writes JSON"),

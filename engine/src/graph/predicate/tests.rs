@@ -171,7 +171,7 @@ fn recognizes_spreadsheet_style_booleans() {
     );
     assert!(
         !is_match(&message, "a", "=", &json!("true")),
-        "text equals text letter by letter"
+        "strings are compared exactly"
     );
 }
 
@@ -368,7 +368,7 @@ fn reports_each_config_error_with_its_pointer() {
     ] {
         let problems = parse_predicate(&config)
             .err()
-            .unwrap_or_else(|| panic!("{config} was taken"));
+            .unwrap_or_else(|| panic!("{config} was accepted"));
         assert!(
             problems.starts_with(expected),
             "{config}:\n{problems}\ninstead of\n{expected}"

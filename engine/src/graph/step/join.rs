@@ -435,7 +435,7 @@ mod tests {
             assert_eq!(ids(&out), ["orders-1/payments-1"]);
             let mut payload = out[0].payload.clone();
             assert_eq!(payload.value().unwrap()["payment"]["id"], json!(1));
-            assert!(node.finish().is_empty(), "no row without partner follows");
+            assert!(node.finish().is_empty(), "no unmatched row is emitted");
         }
     }
 

@@ -131,7 +131,7 @@ fn miss_follows_on_miss_setting() {
 
 #[test]
 fn missing_key_skips_lookup_and_invalid_key_fails() {
-    let never_called = |key: &Value| -> LookupResult { panic!("asked for {key}") };
+    let never_called = |key: &Value| -> LookupResult { panic!("unexpected lookup: {key}") };
     let graph = graph(&json!({"on_miss": "keep"}), false);
     for payload in [r#"{"customer":{"id":null}}"#, r#"{"other":1}"#] {
         let message = Message::new("m", payload);

@@ -56,7 +56,7 @@ fn group_bundle() -> Value {
 fn error_text(bundle: &Value) -> String {
     let problems = check(bundle, &GROUP_CATALOG)
         .err()
-        .expect("must be refused");
+        .expect("must be rejected");
     problems.to_string()
 }
 

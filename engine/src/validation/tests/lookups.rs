@@ -10,7 +10,7 @@ pub(super) struct UnreachableLookup;
 #[async_trait]
 impl Lookup for UnreachableLookup {
     async fn find(&self, _: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
-        unreachable!("nobody is asked when a document is checked")
+        unreachable!("validation performs no lookups")
     }
 }
 

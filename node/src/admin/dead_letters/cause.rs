@@ -193,7 +193,7 @@ mod tests {
         ];
         for (reason, expected) in cases {
             assert_eq!(normalize_reason(reason), expected);
-            assert_eq!(normalize_reason(expected), expected, "alike twice");
+            assert_eq!(normalize_reason(expected), expected, "must be idempotent");
         }
     }
 
@@ -221,7 +221,10 @@ mod tests {
         let mut groups: Vec<_> = (0..=GROUPS_MAX as u64).map(group).collect();
         assert!(!keep_largest(&mut groups));
         assert_eq!(groups.len(), GROUPS_MAX);
-        assert_eq!(groups[0].count, GROUPS_MAX as u64, "the greatest stay");
+        assert_eq!(
+            groups[0].count, GROUPS_MAX as u64,
+            "the largest groups are kept"
+        );
         assert!(keep_largest(&mut groups));
     }
 

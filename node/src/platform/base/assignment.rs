@@ -171,7 +171,7 @@ mod tests {
         }
         assert!(
             (250..420).contains(&moved),
-            "{moved} of 1000 were with one of three"
+            "{moved} of 1000 moved, expected about a third"
         );
         assert_eq!(rendezvous("w", &[]), None);
     }

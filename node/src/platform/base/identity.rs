@@ -90,7 +90,7 @@ mod tests {
         fs::write(dir.path().join(FILE), "nonsense").unwrap();
         assert!(
             register_start(dir.path(), None).is_err(),
-            "never begun anew over damage"
+            "a corrupt file is never reset"
         );
     }
 }

@@ -166,9 +166,17 @@ mod tests {
             (2, true),
             "it runs no workflows"
         );
-        assert_eq!(level(Some(&report), Some("0.1.0")).0, 1, "it was put back");
+        assert_eq!(
+            level(Some(&report), Some("0.1.0")).0,
+            1,
+            "it was rolled back"
+        );
         assert_eq!(level(None, Some("0.1.0")), (1, true));
-        assert_eq!(level(None, None), (1, false), "it may be about to say it");
+        assert_eq!(
+            level(None, None),
+            (1, false),
+            "it may not have reported yet"
+        );
     }
 
     #[test]

@@ -31,10 +31,7 @@ fn apply_updates_only_changed_objects() {
     let report = platform.json(&["apply", "-f", "bundles"]);
     assert_eq!(results(&report), ["created"; 3], "{report}");
     let shown = platform.json(&["workflow", "show", "orders"]);
-    assert_eq!(
-        shown["active"], false,
-        "nothing runs before somebody says so"
-    );
+    assert_eq!(shown["active"], false, "nothing runs until it is started");
     let report = platform.json(&["apply", "-f", "bundles"]);
     assert_eq!(results(&report), ["unchanged"; 3], "{report}");
     assert_eq!(
@@ -68,7 +65,10 @@ fn apply_updates_only_changed_objects() {
     assert_eq!(report["objects"][2]["started"], true);
     let report = platform.json(&["apply", "-f", "bundles", "--start"]);
     assert_eq!(results(&report), ["unchanged"; 3], "{report}");
-    assert_eq!(report["objects"][2]["started"], false, "it runs already");
+    assert_eq!(
+        report["objects"][2]["started"], false,
+        "it is already running"
+    );
     let versions = platform.json(&["workflow", "versions", "orders"]);
     assert_eq!(versions["data"][0]["message"], "three", "{versions}");
 

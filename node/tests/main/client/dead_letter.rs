@@ -26,7 +26,7 @@ fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
     let platform = ClientFixture::signed_in();
     platform.write("orders.json", &bundle());
     platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
-    wait_for("a webhook that takes messages", || {
+    wait_for("the webhook to accept messages", || {
         let response = http::post(platform.node.address, "in", b"0\nx");
         (response.status == 200).then_some(())
     });

@@ -19,7 +19,7 @@ fn creates_starts_watches_and_stops_workflow() {
         printed.contains("created workflow `orders` and requested its start"),
         "{printed}"
     );
-    wait_for("a workflow that runs", || {
+    wait_for("a running workflow", || {
         let status = platform.json(&["workflow", "status", "orders"]);
         (status["state"] == "running").then_some(())
     });
@@ -41,11 +41,11 @@ fn creates_starts_watches_and_stops_workflow() {
         .spawn()
         .unwrap();
     let watched = || fs::read_to_string(platform.path().join("watched")).unwrap();
-    wait_for("a first status", || {
+    wait_for("the first status", || {
         watched().contains("\"running\"").then_some(())
     });
     platform.ok(&["workflow", "stop", "orders"]);
-    wait_for("a status that has changed", || {
+    wait_for("a status change", || {
         watched().contains("\"stopped\"").then_some(())
     });
     watch.kill().unwrap();
@@ -57,7 +57,7 @@ fn creates_starts_watches_and_stops_workflow() {
 
     let list = platform.json(&["workflow", "list"]);
     assert_eq!(list["data"][0]["active"], false);
-    wait_for("a workflow that can be removed", || {
+    wait_for("the workflow to be deleted", || {
         let deleted = platform.run(&["workflow", "delete", "orders", "--discard"]);
         deleted.status.success().then_some(())
     });
@@ -258,5 +258,5 @@ fn watch_exits_when_stdout_is_closed() {
     assert_eq!(&first, b"TIME");
     drop(out);
     platform.ok(&["workflow", "stop", "orders"]);
-    wait_for("a watch that ends", || watch.try_wait().unwrap());
+    wait_for("the watch to exit", || watch.try_wait().unwrap());
 }

@@ -152,7 +152,7 @@ fn reports_unknown_outcome_of_lost_response_and_unknown_error_codes() {
     let stderr = stub.expect_failure(directory.path(), &["workflow", "list"]);
     assert!(
         stderr.contains("HMD-0013"),
-        "a question that is not answered has changed nothing: {stderr}"
+        "an unanswered read request changes nothing: {stderr}"
     );
     let stub = StubServer::start(|_| {
         "HTTP/1.1 503 X\r\nretry-after: 7\r\n\r\n{\"code\":\"HMD-9999\",\"detail\":\"the moon is full\"}".to_owned()
@@ -245,6 +245,6 @@ fn i10_token_is_sent_only_to_server_with_trusted_certificate() {
     assert_eq!(
         server_thread.join().unwrap(),
         None,
-        "nothing was said to it"
+        "no request was sent to it"
     );
 }

@@ -72,7 +72,7 @@ fn i3_multi_node_replay_reports_remainder_on_killed_node() {
 
     scene.service.rejecting.store(false, Ordering::SeqCst);
     let job = start_replay(&scene.cluster, third, Some(5));
-    wait_for("all are counted", || {
+    wait_for("all to be counted", || {
         let response = scene.cluster.get(scene.cluster.running_node(third), &job);
         (response["matched"] == 50).then_some(())
     });

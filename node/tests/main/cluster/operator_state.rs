@@ -51,7 +51,7 @@ impl ClusterScenario {
         for n in numbers {
             let (_, node) = self.cluster.running_nodes().nth(n as usize % 2).unwrap();
             let body = json!({"at": NOON + n, "n": n}).to_string();
-            wait_for("a message is taken", || {
+            wait_for("a message to be accepted", || {
                 (post(node.address, "in", body.as_bytes()) == 200).then_some(())
             });
         }
@@ -62,7 +62,7 @@ impl ClusterScenario {
         let (_, node) = self.cluster.running_nodes().next().unwrap();
         let body = json!({"at": NOON + 3_600_000, "n": 0}).to_string();
         assert_eq!(post(node.address, "in", body.as_bytes()), 200);
-        let emitted = wait_for("the hour is let out", || {
+        let emitted = wait_for("the hour is emitted", || {
             self.service.received().pop_first()
         });
         serde_json::from_str(&emitted).unwrap()
@@ -110,7 +110,7 @@ fn w12_aggregation_resumes_on_new_owner_with_replayable_source() {
     for round in 0..2 {
         write(&mut (1..21).map(|n| (round * 100 + n, n)));
         expected += 20;
-        wait_for("the messages are counted", || {
+        wait_for("the messages to be counted", || {
             let (_, node) = scene.cluster.running_nodes().next()?;
             let status = scene.cluster.get(node, "/api/workflows/orders/status");
             (status["next"].as_i64()? >= 20 && status["buffered"] == 0).then_some(())
@@ -121,14 +121,14 @@ fn w12_aggregation_resumes_on_new_owner_with_replayable_source() {
         }
         let owner = scene.cluster.wait_for_owner();
         scene.cluster.nodes[owner].take().unwrap().kill();
-        wait_for("another node has it", || {
+        wait_for("another node to take over", || {
             (scene.cluster.wait_for_owner() != owner).then_some(())
         });
         scene.cluster.nodes[owner] = Some(scene.cluster.start_node(owner));
         scene.cluster.wait_for_fault_tolerance(1);
     }
     write(&mut [(3_600_000, 0)].into_iter());
-    let hour = wait_for("the hour is let out", || {
+    let hour = wait_for("the hour is emitted", || {
         scene.service.received().pop_first()
     });
     let hour: Value = serde_json::from_str(&hour).unwrap();
@@ -146,7 +146,7 @@ fn workflow_waits_for_node_that_holds_its_operator_state() {
     scene.send_numbers(1..21);
     let owner = scene.cluster.wait_for_owner();
     scene.cluster.nodes[owner].take().unwrap().kill();
-    let reason = wait_for("a node says why nobody runs it", || {
+    let reason = wait_for("a node reports why it has no owner", || {
         let (_, node) = scene.cluster.running_nodes().next().unwrap();
         let status = scene.cluster.get(node, "/api/workflows/orders/status");
         let reason = status["reason"].as_str()?.to_owned();

@@ -33,18 +33,18 @@ fn survivor_forms_new_cluster_that_others_can_join() {
     assert!(recovered.status.success(), "{}", text(&recovered.stderr));
 
     cluster.nodes[owner] = Some(cluster.start_node(owner));
-    wait_for("the workflow runs on", || {
+    wait_for("the workflow still runs", || {
         (post(cluster.running_node(owner).address, "in", b"after") == 200).then_some(())
     });
     let other = (owner + 1) % 3;
     let address = cluster.peers[owner].1.clone();
     cluster.nodes[other] = Some(cluster.start_node_with(other, ["--join", &address]));
-    wait_for("it knows what the first one has", || {
+    wait_for("the other node has caught up", || {
         let status = cluster.get(cluster.running_node(other), "/api/workflows/orders/status");
         (status["node"] == *NAMES[owner]).then_some(())
     });
     let out = cluster.node_dir(owner).join("out.ndjson");
-    wait_for("the last is delivered", || {
+    wait_for("the last message arrives", || {
         lines(&out).contains(&"after".to_owned()).then_some(())
     });
     let mut out = lines(&out);

@@ -16,7 +16,7 @@ fn sse_stream_is_readable_on_any_node_and_survives_owner_kill() {
     let owner = cluster.wait_for_owner();
     let address = cluster.running_node((owner + 1) % NAMES.len()).address;
     let send = |text: &str| {
-        wait_for("a message is taken", || {
+        wait_for("a message is accepted", || {
             (post(address, "in", text.as_bytes()) == 200).then_some(())
         });
     };

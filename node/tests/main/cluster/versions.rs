@@ -206,7 +206,7 @@ fn upgrade_under_load(old_binary: &Path) {
     }
     cluster.wait_for_owner();
     let sent = load.finish();
-    wait_for("all is delivered", || {
+    wait_for("full delivery", || {
         sent.is_subset(&service.received()).then_some(())
     });
     for node in cluster.nodes.into_iter().flatten() {
@@ -270,7 +270,7 @@ fn i2_first_release_and_current_members_share_a_cluster() {
     assert_eq!(
         (status, &created["config"]),
         (201, &plain),
-        "nothing is added that earlier members refuse"
+        "no keys added that older members reject"
     );
     let (status, rejected) = cluster.create_sink(0, "guarded", &guarded);
     let rejected = rejected.to_string();

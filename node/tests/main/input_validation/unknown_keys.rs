@@ -173,7 +173,7 @@ fn stored_workflow_with_unknown_key_runs_with_warning_but_cannot_be_saved() {
         let response = platform.call("POST", &format!("{PATH}/{action}"), &json!({}));
         assert_eq!(response.status, 200, "{action}: {}", text(&response.body));
     }
-    wait_for("the webhook takes a message", || {
+    wait_for("the webhook accepts a message", || {
         (post(platform.node.address, "w", br#"{"email":"a@b.c"}"#) == 200).then_some(())
     });
     let written = || lines(&directory.path().join("w.ndjson")).pop();
@@ -182,7 +182,7 @@ fn stored_workflow_with_unknown_key_runs_with_warning_but_cannot_be_saved() {
         r#"{"email":"***"}"#
     );
     let warning = "unknown key `nmaes`; did you mean `names`?";
-    wait_for("the status warns", || {
+    wait_for("a status warning", || {
         text(&get("/status").body).contains(warning).then_some(())
     });
     assert!(platform.node.stderr().contains(warning));

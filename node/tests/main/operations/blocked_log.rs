@@ -46,7 +46,7 @@ impl PipedNode {
             post_until_accepted(self.address, "in", &json!({"n": number}).to_string());
         }
         assert_eq!(get(self.address, "/livez").status, 200);
-        wait_for("all is delivered", || {
+        wait_for("full delivery", || {
             (lines(&directory.join("out.ndjson")).len() == 20).then_some(())
         });
     }

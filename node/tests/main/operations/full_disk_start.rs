@@ -45,7 +45,7 @@ fn restarts_and_recovers(arguments: &[&str], has_store: bool) {
     with_small_disk(|directory| {
         let reserve = directory.join("disk/data/RESERVE");
         let await_reserve = || {
-            wait_for("the reserve", || {
+            wait_for("the reserve file", || {
                 (!has_store || reserve.exists()).then_some(())
             });
         };
@@ -97,7 +97,7 @@ fn i8_sqlite_store_accepts_writes_while_disk_stays_full() {
         };
         wait_for("the worker reports", renewed);
         fill_disk(directory);
-        wait_for("the log of the store cannot grow", || {
+        wait_for("the store reports a full disk", || {
             node.stderr()
                 .contains("the disk that holds the database is full")
                 .then_some(())

@@ -59,7 +59,7 @@ fn cluster_status_and_api_report_quorum_loss() {
     let token = create_token(survivor.address, "admin", "Viewer");
 
     drop(nodes.pop());
-    wait_for("one loss leaves the quorum", || {
+    wait_for("the quorum survives one loss", || {
         let (code, status) = status(&node_dir);
         (code == Some(0) && status["survives"] == 0 && status["quorum_lost"] == false).then_some(())
     });

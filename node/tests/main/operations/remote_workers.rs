@@ -62,5 +62,9 @@ fn api_server_exposes_remote_worker_metrics_port_and_leases() {
     wait_for("an active workflow has no owner", || {
         (leases()["ok"] == false).then_some(())
     });
-    assert_eq!(get(api, "/readyz").status, 200, "the check does not gate");
+    assert_eq!(
+        get(api, "/readyz").status,
+        200,
+        "the check does not gate readiness"
+    );
 }

@@ -37,7 +37,7 @@ fn dead_letter_alert_is_sent_and_failed_notification_is_retried() {
     platform.run(&webhook_to_file());
     // The file sink's format rejects multi-line text.
     assert_eq!(post(platform.node.address, "in", b"1\n2"), 200);
-    let requests = wait_for("the second try", || {
+    let requests = wait_for("the retry", || {
         let received = service.seen();
         (received.len() > 1).then_some(received)
     });
@@ -46,7 +46,7 @@ fn dead_letter_alert_is_sent_and_failed_notification_is_retried() {
     assert_eq!(first, second);
     assert_eq!(first["alerts"][0]["alert"], "dead_letters.orders");
     assert_eq!(first["alerts"][0]["url"], "https://h/workflows/orders");
-    wait_for("the notice is known as sent", || {
+    wait_for("the notice is marked as sent", || {
         let notices = platform.call("GET", "/api/notices", &Value::Null).json();
         (notices["data"][0]["deliveries"][0]["state"] == "sent").then_some(())
     });

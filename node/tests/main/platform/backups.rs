@@ -24,7 +24,7 @@ fn restored_node_has_all_messages_acknowledged_before_backup() {
     bundle["sinks"][0]["config"]["filename"] = json!("later/out.ndjson");
     platform.start_bundle(&bundle);
     let address = platform.node.address;
-    wait_for("messages are taken", || {
+    wait_for("messages are accepted", || {
         (post(address, "in", b"0") == 200).then_some(())
     });
     let (accepted, done) = (AtomicU32::new(0), AtomicBool::new(false));
@@ -55,7 +55,7 @@ fn restored_node_has_all_messages_acknowledged_before_backup() {
     let node = TestPlatform::start_node(directory, &[]);
     let out = directory.join("later/out.ndjson");
     let expected: Vec<_> = (0..=before).map(|n| n.to_string()).collect();
-    wait_for("all from before the copy is delivered", || {
+    wait_for("all pre-backup messages are delivered", || {
         lines(&out).starts_with(&expected).then_some(())
     });
     let fetched = call(
@@ -67,7 +67,7 @@ fn restored_node_has_all_messages_acknowledged_before_backup() {
     );
     assert_eq!(
         fetched.status, 200,
-        "people and their tokens are there, too"
+        "users and their tokens are restored too"
     );
     node.stop();
 }

@@ -100,5 +100,5 @@ fn clean_up_flag_removes_cdc_objects_without_store() {
     let cleaned = clean_up();
     assert!(cleaned.status.success(), "{}", text(&cleaned.stderr));
     assert_eq!(server.psql(COUNT_CDC_OBJECTS).trim(), "0");
-    assert!(clean_up().status.success(), "it can be asked for again");
+    assert!(clean_up().status.success(), "cleanup can be repeated");
 }

@@ -54,12 +54,12 @@ fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
     });
     nodes[owner].take().unwrap().kill();
     let other = nodes[1 - owner].as_ref().unwrap();
-    wait_for("the other node takes it", || {
+    wait_for("the other node takes over", || {
         (post(other.address, "in", b"after the kill") == 200).then_some(())
     });
 
     server.kill();
-    let rejected = wait_for("a change is refused", || {
+    let rejected = wait_for("a change is rejected", || {
         let response = call(
             other.address,
             &token,
@@ -72,7 +72,7 @@ fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
     assert!(rejected.header("retry-after").is_some());
     std::thread::sleep(Duration::from_secs(10));
     server.restart();
-    wait_for("it runs again by itself", || {
+    wait_for("it recovers automatically", || {
         (post(other.address, "in", b"after the outage") == 200).then_some(())
     });
     let config = get(other, "/api/config/database").json();

@@ -33,12 +33,12 @@ fn api_node_forwards_pushed_message_to_worker() {
     let platform = TestPlatform::start(&api, &[&STORE[..], &["--mode=api"]].concat());
     let arguments = [&STORE[..], &["--mode=worker", "--worker-port=0"]].concat();
     let node = TestPlatform::start_node(&worker, &arguments);
-    wait_for("the worker is known", || {
+    wait_for("the worker registers", || {
         let workers = platform.call("GET", "/api/workers", &Value::Null).json();
         (workers["data"][0]["alive"] == true).then_some(())
     });
     platform.run(&webhook_to_file());
-    wait_for("it is handed on", || {
+    wait_for("it is forwarded", || {
         (post(platform.node.address, "in", b"over the api") == 200).then_some(())
     });
     node.stop();

@@ -37,7 +37,7 @@ fn migrate_store(
     let mut post_next = |address| {
         *sent += 1;
         let body = sent.to_string();
-        wait_for("a message is taken", || {
+        wait_for("a message is accepted", || {
             (post(address, "in", body.as_bytes()) == 200).then_some(())
         });
     };
@@ -45,7 +45,7 @@ fn migrate_store(
     let name = file.to_str().unwrap();
     succeed(directory, &["store", "export", name, "--hold"]);
     let exported = fs::read_to_string(&file).unwrap();
-    assert!(!exported.contains("open sesame"), "secrets are sealed");
+    assert!(!exported.contains("open sesame"), "secrets are encrypted");
     // While the store is on hold, changes are rejected but workflows keep running.
     let stop = "/api/workflows/orders/stop";
     let rejected = call(node.address, &token, "POST", stop, &json!({}));
@@ -96,7 +96,7 @@ fn store_migrates_to_postgres_and_back_blocking_only_changes() {
     let stopped = platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     assert!(
         stopped.status < 300,
-        "changes go on: {}",
+        "writes still work: {}",
         text(&stopped.body)
     );
     platform.node.stop();

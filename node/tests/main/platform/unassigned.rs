@@ -46,7 +46,7 @@ fn unassigned_workflow_reports_reason_and_remedy() {
     for id in &ids {
         platform.start_bundle(&bundle(id));
     }
-    let waiting = wait_for("one falls to the other share", || {
+    let waiting = wait_for("one hashes to the other shard", || {
         ids.iter().find(|id| {
             let response = platform.call("GET", &format!("/api/workflows/{id}"), &Value::Null);
             response.json()["status"]["state"] == "waiting"

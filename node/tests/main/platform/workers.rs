@@ -88,7 +88,7 @@ fn local_worker_needs_only_platform_url() {
     let node = start_worker(directory.path(), "w1", &url, &[]);
     post_until_accepted(platform.node.address, "after a restart of the worker");
     // A killed worker may redeliver messages that it had not yet checkpointed.
-    wait_for("all of it is delivered", || {
+    wait_for("everything is delivered", || {
         let written: BTreeSet<_> = lines(&out).into_iter().collect();
         (written.len() == 4).then_some(())
     });
@@ -133,7 +133,7 @@ fn workflow_fails_over_between_workers_and_is_reachable_from_any_api_node() {
     let before = wait_for("it has an owner", || owner(&first));
     let index = usize::from(before == "w2");
     workers[index].take().unwrap().kill();
-    let after = wait_for("the other worker has it", || {
+    let after = wait_for("the other worker owns it", || {
         owner(&first).filter(|owner| *owner != before)
     });
     for (address, body) in [(first.node.address, "one"), (second.address, "two")] {

@@ -191,7 +191,7 @@ fn invalid_files_are_reported_and_valid_files_run() {
     assert_eq!(
         post(node.address, "twice", b"x"),
         404,
-        "nobody knows which is meant"
+        "the path is ambiguous"
     );
     let stderr = node.stderr();
     assert!(
@@ -280,7 +280,7 @@ fn nodes_with_separate_directories_do_not_revert_each_other() {
     assert_eq!(
         get_workflow(node.address)["name"],
         "Edited",
-        "its file is as it was"
+        "its file is unchanged"
     );
     node.stop();
     write(
@@ -292,7 +292,7 @@ fn nodes_with_separate_directories_do_not_revert_each_other() {
     assert_eq!(
         get_workflow(node.address)["name"],
         "Edited",
-        "the other machine has brought it"
+        "the other node already applied it"
     );
     node.stop();
     second.stop();

@@ -65,7 +65,7 @@ fn i10_symlink_created_after_saving_cannot_reach_store_key() {
             &json!({}),
         );
         assert_eq!(started.status, 200, "{}", text(&started.body));
-        wait_for("the refusal in the status", || {
+        wait_for("the rejection in the status", || {
             let status = installation.get(&format!("/api/workflows/{id}/status"));
             status.to_string().contains("off limits").then_some(())
         });
@@ -108,7 +108,7 @@ fn i10_workflow_cannot_resolve_variable_used_by_node_setting() {
     command.env("HERMOD_WORKER_REG_TOKEN", "${env:REGISTRATION}");
     let arguments = ["--mode=standalone", "--grpc-port=off"];
     let node = NodeProcess::start_with_command(command, directory.path(), &arguments);
-    wait_for("the refusal in the log", || {
+    wait_for("the rejection in the log", || {
         node.stderr()
             .contains("reserved for the Hermod node")
             .then_some(())

@@ -250,7 +250,7 @@ fn suite_detects_each_defect() {
     ] {
         assert!(
             !passes_suite(DeliveryGuarantee::Transactional, defect),
-            "{defect:?} is not found"
+            "{defect:?} not detected"
         );
     }
 }

@@ -173,7 +173,7 @@ impl SourceDriver for TapeDriver {
         let config = json!({"tape": self.tape, "defect": self.defect});
         match SourceEntry::of::<TapeSource>().configure(&config).unwrap() {
             SourceOpener::Pull(factory) => factory,
-            SourceOpener::Push { .. } => panic!("the tape is read"),
+            SourceOpener::Push { .. } => panic!("expected a pull source"),
         }
     }
 
@@ -216,6 +216,6 @@ fn suite_detects_each_defect() {
     ]
     .map(|defect| (defect, std::thread::spawn(move || passes_suite(defect))));
     for (defect, check) in checks {
-        assert!(!check.join().unwrap(), "{defect:?} is not found");
+        assert!(!check.join().unwrap(), "{defect:?} not detected");
     }
 }

@@ -55,7 +55,7 @@ async fn assert_rejected_with(certificate: Arc<dyn ResolvesClientCert>) {
     let sent = stream.write_all(PREFACE).await;
     let read = stream.read_to_end(&mut response).await;
     assert!(sent.is_err() || read.is_err(), "an alert is an error");
-    assert_eq!(response, b"", "not a byte of HTTP/2");
+    assert_eq!(response, b"", "no HTTP/2 bytes are sent");
     eventually(|| node.counters.refused_connections() == 1).await;
     assert_eq!(node.counters.connections(), 0);
     node.stop().await;

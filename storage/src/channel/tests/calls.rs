@@ -27,7 +27,7 @@ async fn call_arrives_unchanged_and_gets_response() {
     assert_eq!(result, Ok(Bytes::from(expected)));
 
     assert_eq!(node.echo(&connections, "").await, Ok(Bytes::new()));
-    assert_eq!(node.counters.connections(), 1, "it is shared");
+    assert_eq!(node.counters.connections(), 1, "connection is shared");
     assert_eq!(node.counters.calls(), 2);
     node.stop().await;
 }
@@ -62,7 +62,7 @@ async fn timed_out_call_has_unknown_outcome_and_is_cancelled_on_server() {
         matches!(result, Err(RpcError::Unknown { .. })),
         "{result:?}"
     );
-    assert_eq!(node.counters.calls(), 2, "it was there");
+    assert_eq!(node.counters.calls(), 2, "the call arrived");
     node.wait_for_pending_calls(0).await;
     node.stop().await;
 }

@@ -54,7 +54,7 @@ fn request() -> CallRequest {
 async fn rejection_reason(client: &UncheckedClient, request: CallRequest) -> String {
     match client.call(request).await.unwrap().into_inner().answer {
         Some(Answer::Refusal(reason)) => reason,
-        other => panic!("not refused: {other:?}"),
+        other => panic!("not rejected: {other:?}"),
     }
 }
 
@@ -89,7 +89,7 @@ async fn i9_server_enforces_body_limit() {
 
     assert!(
         client.call(request()).await.is_ok(),
-        "the connection stands"
+        "the connection stays open"
     );
     assert_eq!(node.counters.connections(), 1);
     node.stop().await;

@@ -190,7 +190,7 @@ async fn opens_new_connection_after_partition() {
         {
             break;
         }
-        assert!(Instant::now() < deadline, "it is not called again");
+        assert!(Instant::now() < deadline, "never reconnected");
     }
     assert_eq!(node.counters.connections(), 2);
     tasks.shutdown().await;

@@ -80,7 +80,7 @@ impl RpcHandler for ScriptedHandler {
                 Ok(call.body)
             }
             RpcTopic::Membership => Err("not the leader".to_owned()),
-            RpcTopic::StoreKey => panic!("asked for the key"),
+            RpcTopic::StoreKey => panic!("unexpected key request"),
             RpcTopic::Question => {
                 let bytes: usize = String::from_utf8_lossy(&call.body).parse().unwrap();
                 Ok(vec![7; bytes].into())
@@ -160,7 +160,7 @@ impl ChannelTestNode {
 pub(super) async fn eventually(mut condition: impl FnMut() -> bool) {
     let deadline = Instant::now() + CALL_TIMEOUT;
     while !condition() {
-        assert!(Instant::now() < deadline, "it does not come to hold");
+        assert!(Instant::now() < deadline, "condition never met");
         sleep(Duration::from_millis(5)).await;
     }
 }

@@ -83,7 +83,7 @@ fn corrupt_record(dir: &TempDir, text: &str) {
             return fs::write(&path, bytes).unwrap();
         }
     }
-    panic!("{text} is in no segment");
+    panic!("{text} not in any segment");
 }
 
 #[tokio::test]
@@ -91,7 +91,10 @@ async fn i6_repair_keeps_intact_entries_before_and_after_damage() {
     let dir = populated_store().await;
     corrupt_record(&dir, "first-b");
     let (store, copy) = (dir.path().join("store"), dir.path().join("copy"));
-    assert!(open(&store).await.is_err(), "it does not go on with a hole");
+    assert!(
+        open(&store).await.is_err(),
+        "a log with a gap must not open"
+    );
 
     let repaired = RaftStore::repair(&store, &copy).await.unwrap();
     assert_eq!(repaired.lost.len(), 1, "{repaired:?}");

@@ -144,7 +144,10 @@ fn i1_acknowledged_records_are_in_the_mirror_whenever_the_disk_is_lost() {
         }
     }
     let forgotten = |calls: &MirrorCall| matches!(calls, MirrorCall::Forget(_));
-    assert!(lock(&copies.calls).iter().any(forgotten), "segments went");
+    assert!(
+        lock(&copies.calls).iter().any(forgotten),
+        "segments were removed"
+    );
 }
 
 /// Returns the disk space a directory uses, in bytes.
@@ -189,7 +192,7 @@ fn i9_backlog_stays_within_local_disk_budget_and_is_fully_readable() {
     }
     // Allow for two resident segments, preallocated files, and each segment's header and index.
     let max_bytes = local_budget + (5 << 20);
-    assert!(RECORDS * 16_000 > 3 * max_bytes, "it is a backlog");
+    assert!(RECORDS * 16_000 > 3 * max_bytes, "backlog is large enough");
     assert!(disk_usage(dirs[0].path()) < max_bytes);
     let read_all = |log: &Log, from: u64| {
         let mut next = from;

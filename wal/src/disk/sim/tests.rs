@@ -43,18 +43,18 @@ fn synced_data_survives_and_unsynced_data_may_be_lost_reordered_or_torn() {
     file.write_at(&[4; SECTOR], 0).unwrap();
     let outcomes = outcomes(&disk);
     let has = |predicate: &dyn Fn(&[u8]) -> bool| outcomes.iter().any(|sectors| predicate(sectors));
-    assert!(has(&|sectors| *sectors == [1; 16]), "nothing of it");
+    assert!(has(&|sectors| *sectors == [1; 16]), "nothing persisted");
     let all = [&[4][..], &[2; 7], &[3; 8]].concat();
-    assert!(has(&|sectors| sectors == all), "all of it");
+    assert!(has(&|sectors| sectors == all), "all persisted");
     let overwritten = [[2; 8], [3; 8]].concat();
     assert!(
         has(&|sectors| sectors == overwritten),
-        "what was written over"
+        "the overwritten data"
     );
     let reordered = [[1; 8], [3; 8]].concat();
     assert!(
         has(&|sectors| sectors == reordered),
-        "the second write alone"
+        "only the second write"
     );
     let torn = |sectors: &[u8]| sectors[..8].contains(&1) && sectors[1..8].contains(&2);
     assert!(has(&torn), "a torn page");
@@ -169,5 +169,5 @@ fn recording_captures_the_disk_before_each_step() {
     for (moment, byte) in moments.iter().step_by(2).zip(1..) {
         assert_eq!(moment.crash(9).content(&path("a"))[0], byte);
     }
-    assert_eq!(disk.recorded().len(), 1, "it has ended");
+    assert_eq!(disk.recorded().len(), 1, "recording stopped");
 }

@@ -210,11 +210,11 @@ mod tests {
         let mut spares = SpareInventory::new(SIZES);
         spares.add(file(16));
         assert_eq!((spares.reserve_bytes(), spares.ready_bytes()), (16, 0));
-        assert!(!spares.would_keep(3), "too small to be worth it");
+        assert!(!spares.would_keep(3), "too small to keep");
         for _ in 0..32 {
             spares.add(file(4));
         }
-        assert!(!spares.would_keep(4), "as many as two segments");
+        assert!(!spares.would_keep(4), "as large as two segments");
         assert!(spares.needs_more(false));
         spares.add(file(64));
         assert!(!spares.needs_more(false));
@@ -227,7 +227,7 @@ mod tests {
         assert_eq!(
             spares.take_surplus(),
             None,
-            "there is a place for them again"
+            "there is capacity for them again"
         );
         assert_eq!(spares.ready_bytes(), 31 * 4);
     }
@@ -239,10 +239,10 @@ mod tests {
             spares.add(file(64));
         }
         assert_eq!((spares.reserve_bytes(), spares.ready_bytes()), (64, 128));
-        assert_eq!(spares.bytes(), 5 * 64, "it takes room until it is gone");
+        assert_eq!(spares.bytes(), 5 * 64, "it uses space until deleted");
         assert_eq!(spares.take_surplus(), Some(file(64)));
         assert_eq!(spares.take(64, false), Some(file(64)));
-        assert_eq!(spares.take_surplus(), None, "it came in handy");
+        assert_eq!(spares.take_surplus(), None, "it was reused");
         assert_eq!(spares.ready_bytes(), 128);
     }
 }

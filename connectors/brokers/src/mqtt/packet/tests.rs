@@ -39,7 +39,7 @@ fn i13_malformed_topic_or_property_is_dead_lettered_and_next_packet_is_read() {
         let mut stream = BytesMut::from(&[packet, b"\xd0\0"].concat()[..]);
         let Ok(Some(IncomingMqttPacket::Publish(publish))) = MqttVersion::V5.read(&mut stream)
         else {
-            panic!("{packet:?} is not read");
+            panic!("cannot parse {packet:?}");
         };
         assert_eq!((publish.id, &publish.payload[..]), (7, &b"hi"[..]));
         let message = crate::mqtt::headers::to_message("1".into(), publish);
@@ -83,7 +83,7 @@ fn publish_round_trips_when_received_byte_by_byte() {
 fn parses_nonstandard_reason_codes() {
     let read = |version: MqttVersion, bytes: &[u8]| {
         let read = version.read(&mut BytesMut::from(bytes)).unwrap();
-        read.expect("it is whole")
+        read.expect("complete packet")
     };
     let reason = |code| MqttReason { code, text: None };
     for (bytes, expected) in [

@@ -70,7 +70,7 @@ async fn open(config: &FileSinkConfig) -> FileSink {
 
 async fn open_error(config: &FileSinkConfig) -> ConnectorError {
     let opened = FileSink::open(config.clone(), context()).await;
-    opened.err().expect("it must not open")
+    opened.err().expect("open should fail")
 }
 
 fn text(path: &Path) -> String {
@@ -121,7 +121,7 @@ async fn multiline_non_json_payload_is_rejected_individually() {
     let mut sink = open(&config(&path)).await;
     let SinkWriteResult::Each(outcomes) = sink.write(&batch(&["a", "b\nc", "d"])).await.unwrap()
     else {
-        panic!("one message cannot be written");
+        panic!("expected one message to fail");
     };
     assert!(matches!(
         outcomes[..],
@@ -208,7 +208,7 @@ async fn csv_quotes_fields_and_preserves_numbers_nulls_and_nested_values() {
     let empty = r#"{"id": 1.50, "name": ""}"#;
     let written = sink.write(&batch(&[payload, "[1]", "x", empty])).await;
     let SinkWriteResult::Each(outcomes) = written.unwrap() else {
-        panic!("two messages are no objects");
+        panic!("expected two non-object messages");
     };
     let rejected = |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Rejected { .. });
     let rejected: Vec<_> = outcomes.iter().map(rejected).collect();

@@ -164,7 +164,7 @@ fn rename_rotation_finishes_old_file_before_new_one() {
     assert_eq!(
         fixture.texts(),
         ["5", "6"],
-        "nothing will complete a line of the old file"
+        "the old file's last line will never be completed"
     );
     fixture.append("app.log", "7\n");
     assert_eq!(fixture.texts(), ["7"]);
@@ -294,11 +294,7 @@ fn files_matching_pattern_are_read_in_name_order() {
     fs::remove_file(fixture.path("orders-4.log")).unwrap();
     fixture.append("orders-5.log", "5\n");
     fixture.restart();
-    assert_eq!(
-        fixture.texts(),
-        ["5"],
-        "the file of the position was taken away"
-    );
+    assert_eq!(fixture.texts(), ["5"], "the position's file was removed");
 }
 
 #[test]

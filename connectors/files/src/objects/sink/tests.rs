@@ -83,7 +83,7 @@ fn close_window(
     window: &mut ObjectFlushWindow,
 ) -> Vec<(String, ObjectContentMarker, bool, String)> {
     let FlushWindowStep::Finished(objects) = window.finish(&[]).unwrap() else {
-        panic!("there are objects");
+        panic!("expected objects");
     };
     let object = |object: super::pending::FinishedObject| {
         let number = object
@@ -151,7 +151,7 @@ fn partial_replay_of_existing_object_continues_to_its_end() {
     window.reset();
     add_batch(&mut window, batch(1, &["a"; 2]), |_| Some(seal.clone()));
     let FlushWindowStep::Partial(short) = window.partial_objects() else {
-        panic!("it is short");
+        panic!("expected Partial");
     };
     assert_eq!(short[0].length, 6);
     let existing = [short[0].name.clone()];
@@ -163,7 +163,7 @@ fn partial_replay_of_existing_object_continues_to_its_end() {
         matches!(window.partial_objects(), FlushWindowStep::Partial(short) if short.is_empty())
     );
     let looked_up = add_batch(&mut window, batch(3, &["a"; 3]), |_| None);
-    assert_eq!(looked_up.len(), 1, "only what stands behind it is new");
+    assert_eq!(looked_up.len(), 1, "only entries after it are new");
     let summary: Vec<_> = close_window(&mut window)
         .into_iter()
         .map(|(number, _, is_known, _)| (number, is_known))

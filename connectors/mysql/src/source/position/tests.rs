@@ -73,7 +73,7 @@ fn finished_snapshot_covers_its_own_rows_but_not_a_later_snapshot() {
     assert!(!snapshot_position(7, 1, 9).covers(&finished));
     assert!(
         !finished.covers(&snapshot_position(8, 1, 1)),
-        "the log stood still"
+        "the binlog did not advance"
     );
     assert!(snapshot_position(8, 1, 1).covers(&finished));
 }

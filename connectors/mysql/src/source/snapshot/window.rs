@@ -270,7 +270,7 @@ mod tests {
         );
         windows.end(first);
         let window = windows.get_mut(&database, &table).unwrap();
-        assert_eq!(window.keys.len(), 1, "what no piece needs is forgotten");
+        assert_eq!(window.keys.len(), 1, "keys no chunk needs are dropped");
         windows.end(second);
         assert!(windows.get_mut(&database, &table).is_none());
     }

@@ -270,7 +270,7 @@ async fn every_kind_of_transaction_ends_with_position() {
         let binlog_position: MysqlCdcPosition = reader.position.as_ref().unwrap().decode().unwrap();
         binlog_position.prepared.len()
     };
-    assert_eq!(prepared(&reader), 0, "what is committed is forgotten");
+    assert_eq!(prepared(&reader), 0, "committed transactions are dropped");
     server.sql(&format!(
         "USE {db}; XA START 'c'; INSERT INTO t VALUES (9); XA END 'c'; XA PREPARE 'c'"
     ));

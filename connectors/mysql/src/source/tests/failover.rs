@@ -74,7 +74,7 @@ async fn server_missing_read_transactions_reports_gap_with_gtid() {
     assert_eq!(
         error.kind().policy(),
         ErrorPolicy::Pause,
-        "it will have them"
+        "it will catch up"
     );
     replica.sql("STOP SLAVE; CHANGE MASTER TO MASTER_DELAY = 0; START SLAVE");
     wait_for_replication(&primary, &replica);

@@ -36,7 +36,7 @@ async fn check_reports_all_problems_with_their_fixes() {
         server.sql(fix);
     }
     let remaining = factory.check().await.unwrap();
-    assert_eq!(remaining, [], "what is mended is not said again");
+    assert_eq!(remaining, [], "fixed problems are not reported again");
 }
 
 #[tokio::test]

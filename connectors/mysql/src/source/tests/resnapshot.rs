@@ -365,7 +365,7 @@ async fn snapshot_restarts_when_key_changed_during_interruption() {
         assert_eq!(keys.len(), 3000, "{change}");
         assert!(
             rest.iter().all(|message| message.table == "t"),
-            "what is whole stays so"
+            "completed tables stay complete"
         );
         reader.close().await;
     }

@@ -292,7 +292,7 @@ async fn locked_table_is_snapshotted_after_unlock() {
     let deadline = Instant::now() + Duration::from_mins(1);
     for expected in [true, false] {
         while is_waiting() != expected {
-            assert!(Instant::now() < deadline, "the table is not looked at");
+            assert!(Instant::now() < deadline, "the table was never queried");
         }
     }
     locker.run("UNLOCK TABLES").await.unwrap();

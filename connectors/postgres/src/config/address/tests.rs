@@ -29,7 +29,9 @@ fn address(text: &str) -> PgConnectSettings {
 
 fn parse_error(text: &str) -> String {
     let error = PgConnectSettings::resolve(&access(&Secret::new(text))).err();
-    error.unwrap_or_else(|| panic!("{text} is taken")).report()
+    error
+        .unwrap_or_else(|| panic!("{text} was accepted"))
+        .report()
 }
 
 /// Keywords from the libpq documentation (versions 12 to 18), each with a typical value. These are

@@ -403,11 +403,11 @@ mod tests {
             b"N\0\x02t\0\0\0\x012u",
         ]);
         let PgoutputEvent::Update { relation, old, new } = parse_event(&change).unwrap() else {
-            panic!("an update is read as one");
+            panic!("expected an update");
         };
         assert_eq!(relation, 7);
         let Some(OldTuple::Key(old)) = old else {
-            panic!("the old tuple is a key");
+            panic!("expected a key as old tuple");
         };
         let data: Vec<_> = old.values().collect();
         assert_eq!(data, [TupleValue::Text(b"1"), TupleValue::Null]);

@@ -41,7 +41,7 @@ impl SourceDriver for PostgresSourceDriver {
         let opener = SourceEntry::of::<PostgresCdcSource>().configure(&config);
         match opener.unwrap_or_else(|problems| panic!("{problems}")) {
             SourceOpener::Pull(factory) => factory,
-            SourceOpener::Push { .. } => panic!("it is a source that is read"),
+            SourceOpener::Push { .. } => panic!("expected a pull source"),
         }
     }
 

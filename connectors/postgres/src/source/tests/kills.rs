@@ -103,14 +103,14 @@ async fn sweep(seed: u64) {
     {
         match timeout(TIMEOUT, source.read(LIMIT))
             .await
-            .expect("the rest comes in time")
+            .expect("timed out reading the rest")
         {
             Ok(ReadOutcome::Batch(batch)) => {
                 is_last |= batch.messages.iter().any(|row| is_insert_of(row, "-1"));
                 replica.apply_all(&batch.messages);
                 position = Some(batch.position);
             }
-            Ok(ReadOutcome::End) => panic!("a capture has no end"),
+            Ok(ReadOutcome::End) => panic!("CDC ended unexpectedly"),
             Err(error) => panic!("seed {seed}: {}", error.report()),
         }
     }
@@ -163,7 +163,7 @@ async fn read_and_interrupt(
         };
         match timeout(TIMEOUT, source.read(limit))
             .await
-            .expect("more comes in time")
+            .expect("read timed out")
         {
             Ok(ReadOutcome::Batch(batch)) => {
                 count += batch.messages.len();
@@ -174,7 +174,7 @@ async fn read_and_interrupt(
                 }
                 *position = Some(batch.position);
             }
-            Ok(ReadOutcome::End) => panic!("a capture has no end"),
+            Ok(ReadOutcome::End) => panic!("CDC ended unexpectedly"),
             Err(error) => {
                 assert_eq!(
                     error.kind().policy(),

@@ -52,10 +52,10 @@ async fn case_pg19_resnapshot_replaces_existing_rows() {
     while !(started && done) {
         let read = timeout(TIMEOUT, source.read(LIMIT))
             .await
-            .expect("more comes")
+            .expect("read timed out")
             .unwrap();
         let ReadOutcome::Batch(batch) = read else {
-            panic!("a capture has no end");
+            panic!("CDC ended unexpectedly");
         };
         replica.apply_all(&batch.messages);
         done = decode_position(&batch.position).again.is_empty();
@@ -292,8 +292,8 @@ async fn i9_chunk_of_large_rows_is_limited_by_size() {
     let (mut keys, mut chunk_ends) = (Vec::new(), Vec::new());
     while keys.len() < 50 {
         let read = timeout(TIMEOUT, source.read(LIMIT)).await;
-        let ReadOutcome::Batch(batch) = read.expect("more comes").unwrap() else {
-            panic!("a capture has no end");
+        let ReadOutcome::Batch(batch) = read.expect("read timed out").unwrap() else {
+            panic!("CDC ended unexpectedly");
         };
         keys.extend(batch.messages.iter().map(key));
         let pending = decode_position(&batch.position).again;

@@ -163,7 +163,7 @@ async fn slot_exceeding_retained_wal_limit_is_dropped() {
     let error = loop {
         match timeout(TIMEOUT, source.read(LIMIT))
             .await
-            .expect("it ends in time")
+            .expect("read timed out")
         {
             Ok(_) => {}
             Err(error) => break error,
@@ -394,7 +394,7 @@ async fn small_added_table_is_snapshotted_once() {
     // The previously stored position does not record the new tables, even though nothing has
     // changed since.
     let ReadOutcome::Batch(first) = source.read(LIMIT).await.unwrap() else {
-        panic!("a capture has no end")
+        panic!("CDC ended unexpectedly")
     };
     source.acknowledge(&position).await.unwrap();
     assert!(publication_comment(&fixture).contains("to be read: "));
@@ -465,11 +465,7 @@ async fn concurrent_sources_are_all_recorded_in_publication_comment() {
         removed.spawn(async move { PostgresCdcSource::remove(&config, &cx).await.unwrap() });
     }
     removed.join_all().await;
-    assert_eq!(
-        publication_comment(&fixture),
-        "",
-        "the last one takes it away"
-    );
+    assert_eq!(publication_comment(&fixture), "", "the last one removes it");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -238,7 +238,7 @@ async fn queued_table_that_is_rewritten_is_not_mistaken_for_empty() {
                     }
                     position = batch.position;
                 }
-                Ok(ReadOutcome::End) => panic!("a capture has no end"),
+                Ok(ReadOutcome::End) => panic!("CDC ended unexpectedly"),
                 Err(error) => {
                     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Unavailable, "{error}");
                     errors += 1;
@@ -274,7 +274,7 @@ async fn rewrite_of_keyless_table_stops_snapshot() {
             Ok(ReadOutcome::Batch(batch)) => {
                 assert!(batch.messages.iter().all(|row| &*row.table == "t"));
             }
-            Ok(ReadOutcome::End) => panic!("a capture has no end"),
+            Ok(ReadOutcome::End) => panic!("CDC ended unexpectedly"),
             Err(error) => break error,
         }
     };

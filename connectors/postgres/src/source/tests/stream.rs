@@ -168,9 +168,9 @@ async fn case_pg10_slot_advances_with_writes_to_other_tables() {
     while fixture.confirmed_lsn() < written {
         let read = timeout(TIMEOUT, source.read(LIMIT))
             .await
-            .expect("a place comes in time");
+            .expect("no position before timeout");
         let ReadOutcome::Batch(batch) = read.unwrap() else {
-            panic!("a capture has no end");
+            panic!("CDC ended unexpectedly");
         };
         assert!(batch.messages.is_empty());
         source.acknowledge(&batch.position).await.unwrap();
@@ -404,7 +404,7 @@ async fn resnapshot_request_is_stored_while_stream_is_idle() {
     source.command(command).await.unwrap();
     let ReadOutcome::Batch(first) = timeout(TIMEOUT, source.read(LIMIT)).await.unwrap().unwrap()
     else {
-        panic!("a capture has no end")
+        panic!("CDC ended unexpectedly")
     };
     assert_eq!(
         (

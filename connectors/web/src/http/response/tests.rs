@@ -113,7 +113,7 @@ fn case_es1_case_es2_reads_result_of_each_item() {
         {"index": {"status": 201}}, {"index": {"status": 429}}, {"status": 503},
         {"create": {"status": 400, "error": {"reason": "no such field"}}}, {"odd": 1}]}"#;
     let SinkWriteResult::Each(outcomes) = items(body, 5).unwrap() else {
-        panic!("not all are written");
+        panic!("expected per-item results");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(matches!(outcomes[1], RecordOutcome::Retry { .. }));
@@ -128,7 +128,7 @@ fn case_es1_case_es2_reads_result_of_each_item() {
 fn without_statuses_only_items_with_error_field_fail() {
     let body = r#"{"items": [{"SequenceNumber": "1"}, {"ErrorCode": "TooBig"}, {"ErrorCode": "Throttled"}]}"#;
     let SinkWriteResult::Each(outcomes) = items(body, 3).unwrap() else {
-        panic!("not all are written");
+        panic!("expected per-item results");
     };
     assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(matches!(outcomes[1], RecordOutcome::Rejected { .. }));

@@ -360,7 +360,7 @@ mod tests {
         let (mut read, mut requests) = (Vec::new(), 0);
         while let Some(request) = next {
             requests += 1;
-            assert!(requests < 100, "no end: {read:?}");
+            assert!(requests < 100, "endless paging: {read:?}");
             let skip = request.url.query_pairs().last().unwrap().1.parse().unwrap();
             let list = if lists.len() > 1 {
                 lists.remove(0)

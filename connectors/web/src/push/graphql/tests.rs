@@ -36,7 +36,7 @@ fn body_becomes_payload_with_query_and_variables_fields() {
     let body = r#"{ "query": "mutation($id: ID!) { order(id: $id) }", "variables": {"id": 9007199254740993}, "operationName": null }"#;
     let json = ("content-type", "Application/JSON; charset=utf-8");
     let mut message = post(&source, &[json, ("idempotency-key", "o-1")], body).unwrap();
-    assert_eq!(message.payload.bytes(), body, "bytes stay as they came");
+    assert_eq!(message.payload.bytes(), body, "the bytes are unchanged");
     let value = message.payload.value().unwrap();
     assert_eq!(value["variables"]["id"].to_string(), "9007199254740993");
     assert!(value["query"].as_str().unwrap().starts_with("mutation"));
@@ -59,10 +59,10 @@ fn application_graphql_body_is_wrapped_in_json() {
     assert_eq!(
         message.metadata.get("content_type").unwrap(),
         "application/json",
-        "what the payload is"
+        "the payload's content type"
     );
     assert_eq!(message.key.unwrap(), "7");
-    assert_eq!(message.id, "", "the engine gives it one");
+    assert_eq!(message.id, "", "the engine assigns the id");
 }
 
 #[test]

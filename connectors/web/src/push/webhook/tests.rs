@@ -169,7 +169,7 @@ fn message_has_table_content_type_query_and_key() {
     assert_eq!(
         message.payload.bytes(),
         &spaced[..],
-        "bytes stay as they came"
+        "the bytes are unchanged"
     );
     for keyless in [&b"not json"[..], b"{}", br#"{"customer":{"id":null}}"#] {
         assert_eq!(post(&source, &[], keyless).unwrap().key, None);

@@ -59,7 +59,7 @@ fn windows_aggregate_exactly_per_group_and_close_on_event_time() {
     ] {
         out.extend(step.process(order).unwrap());
     }
-    assert!(out.is_empty(), "the first minute may still get some");
+    assert!(out.is_empty(), "the first window is still open");
     out.extend(step.process(order(7, 70, "DE", "1")).unwrap());
     let first = [
         "12:00:00 12:01:00 DE 3 10.30 3.433333333333 1e+1 0.1",

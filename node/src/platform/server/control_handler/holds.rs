@@ -55,8 +55,8 @@ mod tests {
         let holds = CopyHolds::default();
         let (one, other) = (holds.hold("a").unwrap(), holds.hold("b").unwrap());
         assert!(holds.release(one));
-        assert!(!holds.release(one), "it has ended");
-        assert!(holds.release(other), "the end of another is not its own");
+        assert!(!holds.release(one), "already released");
+        assert!(holds.release(other), "releases are independent");
         // As after a node restart.
         assert!(!CopyHolds::<()>::default().release(other));
         assert_eq!((0..9).filter_map(|_| holds.hold("c")).count(), HOLDS_MAX);

@@ -138,7 +138,7 @@ mod tests {
             .await
             .unwrap();
         assert!(history.was_declared && history.is_edited);
-        assert!(!history.is_changed(&workflow("a")), "the edit stays");
+        assert!(!history.is_changed(&workflow("a")), "the edit is kept");
         assert!(
             history.is_changed(&workflow("c")),
             "the file has changed too"

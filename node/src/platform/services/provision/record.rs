@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(
             record.classify("first", "a"),
             FileChange::Changed,
-            "it went back"
+            "it was reverted"
         );
         assert_eq!(record.classify("first", "c"), FileChange::Changed);
     }
@@ -255,7 +255,7 @@ mod tests {
         assert_eq!(
             record.classify("second", "a"),
             FileChange::Unchanged,
-            "its file is as it was"
+            "its file is unchanged"
         );
         assert_eq!(
             record.classify("second", "b"),

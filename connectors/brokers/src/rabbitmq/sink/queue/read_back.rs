@@ -221,7 +221,7 @@ mod tests {
             }
             let expected = [("w/1", "one"), ("w/2", "two"), ("w/3", "new")];
             let expected = expected.map(|(id, payload)| ReadBackMessage::new(id, payload));
-            assert_eq!(all, expected, "room for {capacity} bytes");
+            assert_eq!(all, expected, "capacity: {capacity} bytes");
         }
     }
 }

@@ -115,7 +115,7 @@ fn unchanged_columns_are_filled_from_previous_change() {
         let folded = FoldedMongodbBatch::new(&target, &batch);
         let change = &folded.changes[0];
         let DocumentAction::Put(document) = &change.action else {
-            panic!("it is put")
+            panic!("expected a put")
         };
         let found = match document.get_document("payload") {
             Ok(row) => row,

@@ -30,7 +30,7 @@ fn write_to_full_disk_is_rolled_back_and_succeeds_once_space_is_free() {
         String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{child_output}");
     let done = directory.path().join("done");
-    assert!(done.exists(), "the other half did not run: {child_output}");
+    assert!(done.exists(), "the child test did not run: {child_output}");
 }
 
 /// The part of the test that runs in the child process, under the limit.
@@ -45,7 +45,7 @@ fn run_with_size_limit(work_dir: &Path) {
         for _ in 0..3 {
             let error = sink.write(&large).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Unavailable);
-            assert_eq!(text(&path), "first\n", "a part of the batch was left");
+            assert_eq!(text(&path), "first\n", "a partial batch was left behind");
         }
         sink.write(&batch(&["second"])).await.unwrap();
         let limit = getrlimit(Resource::Fsize);

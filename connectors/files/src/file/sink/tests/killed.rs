@@ -57,10 +57,10 @@ fn i1_confirmed_lines_survive_kills_intact() {
         }
         assert!(
             number >= confirmed,
-            "cycle {cycle}: {number} of {confirmed} lines are there"
+            "cycle {cycle}: found {number} of {confirmed} lines"
         );
     }
-    assert_eq!(next, None, "a line is not whole, or not in order");
+    assert_eq!(next, None, "a line is partial or out of order");
 }
 
 /// The child process. Prints the number of lines that the sink has confirmed, until it is killed.

@@ -213,7 +213,7 @@ impl SingleFileReader {
                     return Ok(None);
                 }
                 FillOutcome::End => self.current.complete = true,
-                FillOutcome::Rewritten => panic!("nobody has written the file anew"),
+                FillOutcome::Rewritten => panic!("the file was not rewritten"),
             }
         }
     }
@@ -562,7 +562,7 @@ fn unclosed_quote_affects_only_its_own_line() {
     }
     let lines = "a line, or two\n".repeat(300);
     let texts = csv(&format!("a,b,c\n1,\"{lines}\",x\n2,def,y\n"));
-    assert_eq!(texts.len(), 2, "a text of many lines is one field");
+    assert_eq!(texts.len(), 2, "a multiline string is one field");
     let (_directory, path) = temp_file(format!("a,b,c\n{}", "0,\"x\ny\",0\n".repeat(3)).as_bytes());
     append(&path, b"1,\"abc,x\n2,d,y\n");
     let mut file = SingleFileReader::open(&path, once(RecordFormat::Csv));
@@ -587,7 +587,7 @@ fn truncated_compressed_file_fails_after_delivering_readable_records() {
         let error = loop {
             match file.next_message() {
                 Ok(Some(message)) => assert_eq!(text(&message), format!("line {count}")),
-                Ok(None) => panic!("{compression:?} is cut off"),
+                Ok(None) => panic!("{compression:?} is truncated"),
                 Err(error) => break error.to_string(),
             }
             count += 1;

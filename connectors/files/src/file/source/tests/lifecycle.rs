@@ -86,7 +86,7 @@ fn files_are_read_in_natural_sort_order() {
     assert_eq!(
         fixture.texts(),
         ["2", "11"],
-        "also what sorts earlier and came later"
+        "includes newer files that sort earlier"
     );
     fixture.restart();
     assert!(fixture.texts().is_empty());
@@ -441,7 +441,7 @@ fn rejected_file_does_not_block_others() {
     fixture.restart();
     fixture.append("3.csv", "%PDF-1.7\n");
     let Err(error) = fixture.reader.next(LIMIT, true) else {
-        panic!("the file is no table");
+        panic!("the file is not tabular");
     };
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(error.report().contains("PDF"));

@@ -56,7 +56,7 @@ fn i6_warns_when_file_is_truncated_without_copy() {
         });
         assert_one_warning(&logged, &["truncated", "app.log", "offset=4"]);
         let logged = warnings(|| assert!(fixture.texts().is_empty()));
-        assert!(logged.is_empty(), "it is said once: {logged:?}");
+        assert!(logged.is_empty(), "logged only once: {logged:?}");
     }
 }
 

@@ -70,7 +70,7 @@ impl MultiFileModel {
         for message in &messages {
             self.read.push(text(message));
             let id = message.id.to_string();
-            assert!(self.ids.insert(id), "id {} twice", message.id);
+            assert!(self.ids.insert(id), "duplicate id {}", message.id);
         }
         !messages.is_empty()
     }

@@ -166,7 +166,7 @@ async fn resnapshot_request_during_transaction_is_stored_with_next_message() {
     }
     decoder.output.send(false).await.unwrap();
     let Some(Ok(BinlogOutputItem::Messages(mut steps))) = outputs.recv().await else {
-        panic!("messages come")
+        panic!("expected messages")
     };
     let waiting = |resume_point: &BinlogResumePoint| match resume_point {
         BinlogResumePoint::InTransaction { from, events, .. } => {
@@ -271,7 +271,10 @@ async fn case_mysql14_events_that_may_change_rows_are_never_skipped() {
             error.report()
         );
         assert_eq!(messages.len(), 1);
-        assert!(position.at < u64::from(offset), "the place stays before it");
+        assert!(
+            position.at < u64::from(offset),
+            "the position stays before it"
+        );
     }
 }
 

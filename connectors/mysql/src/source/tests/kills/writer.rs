@@ -26,7 +26,7 @@ impl WorkloadWriter {
     pub(super) async fn run(mut self, url: String, stop: Arc<AtomicBool>) {
         let mut config = MysqlCdcConfig::new([""; 0]);
         config.connection_string = Some(Secret::new(url));
-        let address = config.address().expect("the address is right");
+        let address = config.address().expect("the address is valid");
         while !stop.load(Ordering::Relaxed) {
             let Ok(mut session) = MysqlSession::connect(&address).await else {
                 tokio::time::sleep(Duration::from_millis(20)).await;
