@@ -1,6 +1,6 @@
 # `make` lists the targets. Each works on a fresh clone with Rust 1.95; tests need Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint lint-python licences licenses bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 # `cargo install` puts tools there; it is not on everyone's PATH.
@@ -88,12 +88,16 @@ lint: ## Checks formatting, lints, API docs, licenses, banned crates and advisor
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --all-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
-	@$(MAKE) --no-print-directory licenses
+	@$(MAKE) --no-print-directory licenses lint-python
 
 packaging: ## Validates packaging/ with each target system's own tools (Debian, as root; needs Python, Node.js and Go)
 	@scripts/servers packaging
 	$(CARGO) build --bin hermod
 	@scripts/packaging $(or $(CARGO_TARGET_DIR),target)/debug/hermod
+
+lint-python: ## Lints and type-checks the generator of the public API check
+	"$$(scripts/pypi ruff)" check --no-cache tests/public_api
+	"$$(scripts/pypi mypy)" --strict --cache-dir=/dev/null tests/public_api
 
 licences: licenses
 licenses: ## Checks dependencies for licenses, banned crates and advisories

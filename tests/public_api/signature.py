@@ -52,7 +52,8 @@ class Printer:
         return replace(self, self_type=self_type)
 
     def item(self, item_id: int) -> Json:
-        return self.crate["index"][str(item_id)]
+        item: Json = self.crate["index"][str(item_id)]
+        return item
 
     def inferred(self, type_: Json | None) -> str:
         """Prints a type for a `let`, with `_` for `impl Trait` and for types without a path."""
