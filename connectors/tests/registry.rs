@@ -359,7 +359,7 @@ fn i10_invalid_addresses_are_not_quoted() {
                 match (entry.configure)(&config).map_err(|problems| problems.to_string()) {
                     Err(problems) if !problems.contains("hunter2") => {}
                     Err(problems) => findings.push(format!("{case}: {problems}")),
-                    Ok(_) => findings.push(format!("{case}: accepted")),
+                    Ok(()) => findings.push(format!("{case}: accepted")),
                 }
             }
         }

@@ -207,11 +207,9 @@ impl MetadataRegistry {
         };
         let before = current.map(|entity| entity.document).unwrap_or_default();
         let version = version_number(&before) + 1;
-        let active = if found.is_some() && declared.is_none() {
-            before.get("active") == Some(&Value::Bool(true))
-        } else {
-            draft.document.get("active") == Some(&Value::Bool(true))
-        };
+        let is_edit = found.is_some() && declared.is_none();
+        let deciding = if is_edit { &before } else { &draft.document };
+        let active = deciding.get("active") == Some(&Value::Bool(true));
         let mut document = draft.document;
         document.insert("id".to_owned(), id.into());
         document.insert("active".to_owned(), active.into());
