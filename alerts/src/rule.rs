@@ -28,9 +28,9 @@ pub enum AlertKind {
     Quota,
     /// A node has stopped sending heartbeats.
     NodeGone,
-    /// A node's certificate expires within the limit, in days.
+    /// A node's certificate expires within this many days.
     Certificate,
-    /// A database retains more of its log for a workflow than the limit, in bytes.
+    /// The WAL or binlog that a database retains for a workflow exceeds the limit (bytes).
     Slot,
 }
 

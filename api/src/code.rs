@@ -103,7 +103,7 @@ pub enum ErrorCode {
     StoreDamaged,
     /// The object does not exist.
     NoSuchObject,
-    /// The request is not signed in.
+    /// The client is not logged in.
     SignIn,
     /// A required node is not responding.
     NodeUnavailable,
@@ -301,8 +301,7 @@ impl ErrorCode {
                 "run `hermod config` to see every key and where its value comes from"
             }
             Self::Document => {
-                "run `hermod validate FILE` and fix the errors it reports; \
-                 `hermod connectors KIND` lists a connector's options"
+                "fix the reported errors; `hermod connectors TYPE` lists a connector's options"
             }
             Self::DirectoryLocked => {
                 "stop the other process, or choose a different directory with `--data-dir`"

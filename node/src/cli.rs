@@ -356,7 +356,7 @@ fn invalid_config(faults: ConfigErrors) -> CommandError {
 #[derive(Args)]
 struct OutputArgs {
     /// Output format
-    #[arg(long, value_name = "FORM", value_enum, default_value_t)]
+    #[arg(long, value_name = "FORMAT", value_enum, default_value_t)]
     output: output::CliOutputFormat,
 }
 
@@ -368,7 +368,13 @@ struct ClientArgs {
     #[arg(long, value_name = "URL", global = true)]
     server: Option<String>,
     /// Output format
-    #[arg(long, value_name = "FORM", value_enum, default_value_t, global = true)]
+    #[arg(
+        long,
+        value_name = "FORMAT",
+        value_enum,
+        default_value_t,
+        global = true
+    )]
     output: output::CliOutputFormat,
 }
 

@@ -463,7 +463,7 @@ impl PlatformNode {
                 None
             }
             signal = signals.next() => {
-                tracing::error!(code = ErrorCode::Forced.text(), signal = signal.name(), "shutdown was forced before all messages were delivered");
+                tracing::error!(code = ErrorCode::Forced.text(), signal = signal.name(), "shutdown forced by a second signal");
                 for workflow in self.core.engine.workflows() {
                     workflow.abort();
                 }

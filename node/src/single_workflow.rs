@@ -180,7 +180,12 @@ fn report_end(workflow: &Workflow, ended: WorkflowOutcome) -> Option<CommandErro
     let id = workflow.id();
     match ended {
         WorkflowOutcome::Completed => {
-            tracing::info!(workflow = %id, "workflow completed; all messages were delivered");
+            let dead_letters = workflow.status().dead_letters.unwrap_or(0);
+            if dead_letters > 0 {
+                tracing::info!(workflow = %id, dead_letters, "workflow completed with open dead letters; list them with `hermod dlq list`");
+            } else {
+                tracing::info!(workflow = %id, "workflow completed");
+            }
             None
         }
         WorkflowOutcome::Stopped => {
@@ -207,7 +212,7 @@ impl SingleWorkflowNode {
                 if undelivered > 0 {
                     tracing::warn!(undelivered, "timed out delivering messages; the remaining messages are kept for the next start");
                 } else {
-                    tracing::info!(undelivered, "all in-flight messages were delivered");
+                    tracing::info!(undelivered, "no messages are pending");
                 }
                 None
             }
@@ -242,7 +247,7 @@ impl SingleWorkflowNode {
             code = ErrorCode::Forced.text(),
             signal = signal.name(),
             undelivered = self.workflow.status().buffered,
-            "shutdown was forced before all messages were delivered"
+            "shutdown forced by a second signal"
         );
         self.workflow.abort();
         if tokio::time::timeout(ABORT_TIMEOUT, self.workflow.ended())

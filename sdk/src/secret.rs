@@ -58,7 +58,7 @@ const REDACTION: &str = "[redacted]";
 pub enum SecretError {
     /// The environment variable is not set, or belongs to the node.
     #[error(
-        "secret refers to the environment variable `{name}`, which {}",
+        "environment variable `{name}` {}",
         if check_variable(.name).is_ok() { "is not set" } else { "is not set or is reserved for the Hermod node" }
     )]
     MissingVariable {

@@ -45,7 +45,7 @@ pub enum JobState {
 pub struct DeadLetterJobRequest {
     /// The action to apply.
     pub action: JobAction,
-    /// The dead letters to apply it to.
+    /// The dead letters to replay or discard.
     pub which: DeadLetterSelection,
     /// Maximum number of dead letters per second. Unlimited if omitted.
     #[serde(default)]

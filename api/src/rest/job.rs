@@ -51,7 +51,7 @@ async fn load(
 pub(crate) struct JobRequest {
     /// The action to apply.
     action: JobAction,
-    /// The dead letters to apply it to.
+    /// The dead letters to replay or discard.
     which: DeadLetterSelection,
     /// Restricts the selection to dead letters whose ID, key or payload contains this string.
     #[serde(default)]

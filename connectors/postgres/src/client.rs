@@ -223,11 +223,15 @@ fn connect_error(settings: &PgConnectSettings, server: &PgHost, error: Error) ->
     };
     let name = settings.options.get_dbname().map(|name| format!("/{name}"));
     let message = format!(
-        "cannot connect to `{}{}`{hint}",
+        "cannot connect to `{}{}`",
         server.display_name(),
         name.unwrap_or_default()
     );
-    ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+    if let Some(cause) = cause.filter(|cause| cause.kind() == io::ErrorKind::ConnectionRefused) {
+        // The driver's own text adds nothing to the cause, and would be reported after the hint.
+        return ConnectorError::new(ErrorKind::Unavailable, format!("{message}: {cause}{hint}"));
+    }
+    ConnectorError::new(ErrorKind::Unavailable, format!("{message}{hint}")).with_source(error)
 }
 
 async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), ConnectorError> {

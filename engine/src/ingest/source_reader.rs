@@ -595,7 +595,7 @@ impl SourceReader {
         if error.kind().policy() != ErrorPolicy::Pause {
             let source: &Text = &self.context.source;
             return Err(StopReason::failed(format!(
-                "source `{source}` cannot {action}: {report}"
+                "source `{source}` failed to {action}: {report}"
             )));
         }
         tracing::warn!(

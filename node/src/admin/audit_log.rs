@@ -125,7 +125,7 @@ impl<'a> LocalAuditLog<'a> {
         let AuditObject { kind, id } = object;
         let user = self.user();
         if !matches!(self.target, AuditLogTarget::Directory(_)) {
-            tracing::info!(user, action, kind, id, %details, "change made outside the API");
+            tracing::info!(user, action, kind, id, %details, "change made from the local CLI");
         }
         let mut entry = PendingAuditEntry {
             user,

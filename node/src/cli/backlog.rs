@@ -36,7 +36,7 @@ enum BacklogCommand {
         #[command(flatten)]
         output: OutputArgs,
     },
-    /// Drain a backlog that was declared lost
+    /// Deliver the messages of a backlog previously marked as lost
     Release(BacklogTargetArgs),
     /// Permanently delete an orphaned backlog
     Discard(BacklogTargetArgs),

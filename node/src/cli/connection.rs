@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(super) const SOURCE_HELP: &str = "FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input). \
- `hermod connectors KIND` lists the\n\
+ `hermod connectors TYPE` lists the\n\
  keys of `config`. Secrets are shown as `{\"$secret\": \"set\"}`; sending that placeholder back \
  keeps the stored value.\n\n\
  Examples:\n  \
@@ -25,7 +25,7 @@ pub(super) const SOURCE_HELP: &str = "FILE is a document {id, type, config} (*.j
  hermod source delete hook";
 
 pub(super) const SINK_HELP: &str = "FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input). \
- `hermod connectors KIND` lists the\n\
+ `hermod connectors TYPE` lists the\n\
  keys of `config`. Secrets are shown as `{\"$secret\": \"set\"}`; sending that placeholder back \
  keeps the stored value.\n\n\
  Examples:\n  \
@@ -45,7 +45,7 @@ pub(super) struct ConnectionArgs {
 
 #[derive(Subcommand)]
 enum ConnectionCommand {
-    /// List sources or sinks
+    /// List the saved definitions
     List {
         /// Only those whose ID or name contains this text
         #[arg(long, value_name = "TEXT")]
@@ -57,13 +57,13 @@ enum ConnectionCommand {
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Create a source or sink
+    /// Create a definition from a file
     Create {
         /// File with the definition
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
     },
-    /// Update a source or sink
+    /// Update a definition from a file
     Update {
         /// File with the definition
         #[arg(short, long, value_name = "FILE")]
@@ -73,7 +73,7 @@ enum ConnectionCommand {
         #[arg(long, value_name = "ETAG")]
         if_match: Option<String>,
     },
-    /// Delete a source or sink that no workflow references
+    /// Delete a definition that no workflow references
     Delete {
         /// Source or sink ID
         #[arg(value_name = "ID")]
@@ -190,7 +190,13 @@ fn print_test(kind: &str, probe: &Value) {
         }
     } else {
         let reason = message.map(|text| format!(": {text}")).unwrap_or_default();
-        output::line(format!("{kind} test failed: {step}{reason}"));
+        let is_unmet = step == "prerequisites" && message.is_none();
+        let summary = if is_unmet {
+            "prerequisites are not met"
+        } else {
+            step.as_str()
+        };
+        output::line(format!("{kind} test failed: {summary}{reason}"));
     }
     for finding in findings {
         let level = match finding["weight"].as_str() {

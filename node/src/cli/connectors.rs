@@ -1,4 +1,4 @@
-//! `hermod connectors [KIND]`: describes the available source and sink connectors.
+//! `hermod connectors [TYPE]`: describes the available source and sink connectors.
 
 use clap::{Args, Subcommand};
 use hermod_api::ErrorCode;
@@ -32,8 +32,8 @@ enum ConnectorsCommand {
 pub(super) struct ConnectorsArgs {
     #[command(subcommand)]
     action: Option<ConnectorsCommand>,
-    /// Connector kind, as used for `type` in a document
-    #[arg(value_name = "KIND")]
+    /// Connector type, as given by `type` in a document
+    #[arg(value_name = "TYPE")]
     kind: Option<String>,
     #[command(flatten)]
     output: OutputArgs,
@@ -95,7 +95,7 @@ pub(super) fn unknown_connector(kind: &str) -> CommandError {
     let message =
         format!("unknown connector `{kind}`{suggestion}; available connectors: `{kinds}`");
     CommandError::new(ErrorCode::Configuration, message)
-        .with_hint("`hermod connectors` lists all connectors, and `hermod connectors KIND` shows the options of one")
+        .with_hint("`hermod connectors` lists all connectors, and `hermod connectors TYPE` shows the options of one")
 }
 
 fn all() -> Vec<ConnectorListing> {
@@ -124,7 +124,12 @@ impl ConnectorListing {
         let name = |value: Value| value.as_str().unwrap_or_default().replace('_', " ");
         let mut words = if self.side == "sink" {
             let (confirms, repeats) = (json!(self.spec.confirms), json!(self.spec.repeats));
-            vec![format!("confirms {}", name(confirms)), name(repeats)]
+            let acknowledgment = match name(confirms).as_str() {
+                "durable" => "ack: on disk".to_owned(),
+                "accepted" => "ack: on receipt".to_owned(),
+                other => format!("ack: {other}"),
+            };
+            vec![acknowledgment, name(repeats)]
         } else if self.spec.rereadable {
             vec!["replayable".to_owned()]
         } else if self.is_pushed {
@@ -181,7 +186,7 @@ fn print_table(connectors: &[ConnectorListing]) {
         })
         .collect();
     output::table(
-        ["SIDE", "KIND", "GUARANTEES", "VERIFIED WITH", "SUMMARY"],
+        ["SIDE", "TYPE", "GUARANTEES", "VERIFIED WITH", "SUMMARY"],
         &rows,
     );
 }

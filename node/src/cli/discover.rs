@@ -1,4 +1,4 @@
-//! `hermod connectors discover KIND [KEY=VALUE …]`: lists the datasets that a source or sink can
+//! `hermod connectors discover TYPE [KEY=VALUE …]`: lists the datasets that a source or sink can
 //! access.
 
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ use crate::{
     error::{CommandError, ProcessExit},
 };
 
-const AFTER_HELP: &str = "KEY=VALUE sets a connector option, as listed by `hermod connectors KIND`. No workflow or \
+const AFTER_HELP: &str = "KEY=VALUE sets a connector option, as listed by `hermod connectors TYPE`. No workflow or \
  Hermod server is required.\n\n\
  Examples:\n  \
  hermod connectors discover postgres_cdc \
@@ -31,8 +31,8 @@ const AFTER_HELP: &str = "KEY=VALUE sets a connector option, as listed by `hermo
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct DiscoverArgs {
-    /// Connector kind, as used for `type` in a document
-    #[arg(value_name = "KIND")]
+    /// Connector type, as given by `type` in a document
+    #[arg(value_name = "TYPE")]
     kind: String,
     /// Connector options
     #[arg(value_name = "KEY=VALUE")]
@@ -40,7 +40,7 @@ pub(super) struct DiscoverArgs {
     /// A document {type, config} that supplies options not given on the command line
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Use the sink of this kind if there is also a source
+    /// Use the sink of this type if there is also a source
     #[arg(long)]
     sink: bool,
     /// Show sample messages from this dataset
@@ -51,7 +51,15 @@ pub(super) struct DiscoverArgs {
 }
 
 pub(super) fn run(arguments: &DiscoverArgs) -> Result<ProcessExit, CommandError> {
-    let configured = load_config(arguments)?;
+    let configured = load_config(arguments).map_err(|failure| {
+        if failure.code != ErrorCode::Configuration || failure.hint.is_some() {
+            return failure;
+        }
+        let kind = &arguments.kind;
+        failure.with_hint(format!(
+            "run `hermod connectors {kind}` to list its options"
+        ))
+    })?;
     let sample = arguments
         .sample
         .clone()
@@ -59,8 +67,10 @@ pub(super) fn run(arguments: &DiscoverArgs) -> Result<ProcessExit, CommandError>
     let runtime = tokio::runtime::Runtime::new()
         .map_err(|error| CommandError::new(ErrorCode::Configuration, error.to_string()))?;
     let discovery = runtime.block_on(discovery::discover(configured, sample));
-    let discovery =
-        discovery.map_err(|message| CommandError::new(ErrorCode::Configuration, message))?;
+    let discovery = discovery.map_err(|message| {
+        CommandError::new(ErrorCode::Configuration, message)
+            .with_hint("check the connector options, and that the server or path is accessible")
+    })?;
     if arguments.output.output == CliOutputFormat::Json {
         output::json(&discovery);
     } else {
@@ -95,6 +105,10 @@ fn load_config(arguments: &DiscoverArgs) -> Result<DiscoveryTarget, CommandError
             .then(|| serde_json::from_str(value).ok());
         let value = parsed.flatten().unwrap_or_else(|| value.into());
         config.insert(key.to_owned(), value);
+    }
+    // This source requires `tables`, but discovery lists all tables regardless of its value.
+    if arguments.kind == "postgres_cdc" && !config.contains_key("tables") {
+        config.insert("tables".to_owned(), json!(["unused"]));
     }
     let config = Value::Object(config);
     let invalid = |problems: hermod_sdk::ConfigProblems| {

@@ -45,7 +45,7 @@ const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, 
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub(super) struct DlqArgs {
-    /// Server URL; covers all of its nodes
+    /// Server URL (queries every node of the cluster)
     #[arg(long, value_name = "URL", global = true)]
     server: Option<String>,
     #[command(subcommand)]

@@ -83,11 +83,11 @@ fn clean_up(config: &NodeConfig, plan: &WorkflowPlan) -> Result<ProcessExit, Com
         let removed = removed.map_err(|_| timed_out());
         match removed.and_then(|removed| removed.map_err(|error| error.report())) {
             Ok(()) => {
-                output::line(format!("removed `{name}`"));
+                output::line(format!("removed {name}"));
                 Ok(ProcessExit::Success)
             }
             Err(error) => {
-                let message = format!("cannot remove `{name}`: {error}");
+                let message = format!("cannot remove {name}: {error}");
                 Err(CommandError::new(ErrorCode::WorkflowFailed, message))
             }
         }

@@ -25,7 +25,7 @@ const DEFAULT_USER: &str = "admin";
 
 const AFTER_HELP: &str = "The password is read from the terminal without echo, or from the first line of a file or \
  standard input.\n\n\
- On a platform that is already set up, `--user NAME` resets that administrator's password, \
+ On a server that is already set up, `--user NAME` resets that administrator's password, \
  removes their second factor and\n\
  revokes their sessions, or creates the administrator if the name is unused. A stopped node does \
  so at its next start.\n\n\
@@ -66,7 +66,7 @@ pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessE
     )?;
     let recover = arguments.user.is_some();
     if recover && let Some(directory) = stopped_node(config)? {
-        recover_at_next_start(config, &directory, user, &password)?;
+        recover_at_next_start(config, &directory, user, &password).map_err(with_setup_hint)?;
         return Ok(ProcessExit::Success);
     }
     let request = ControlRequest::SetUp {
@@ -74,7 +74,7 @@ pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessE
         password: password.reveal().to_owned(),
         recover,
     };
-    let response = control::request_node(&config.data_dir, &request)?;
+    let response = control::request_node(&config.data_dir, &request).map_err(with_setup_hint)?;
     output::line(if response["reset"] == true {
         format!(
             "reset the password of administrator `{user}`, removed their second factor and revoked their sessions"
@@ -83,6 +83,15 @@ pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessE
         format!("created administrator `{user}`")
     });
     Ok(ProcessExit::Success)
+}
+
+/// Replaces the default hint about node configuration, which does not apply to a rejected user name
+/// or password.
+fn with_setup_hint(failure: CommandError) -> CommandError {
+    if failure.code == ErrorCode::Configuration && failure.hint.is_none() {
+        return failure.with_hint("fix the problem above and try again; see `hermod setup --help`");
+    }
+    failure
 }
 
 /// Locks the data directory if it belongs to a metadata store and no node runs on it.

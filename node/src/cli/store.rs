@@ -45,7 +45,7 @@ enum StoreCommand {
         #[arg(long)]
         hold: bool,
     },
-    /// Unblock the changes held since an export with `--hold`
+    /// Allow metadata changes again after `export --hold`
     Release,
     /// Re-encrypt all secrets with a new key; all nodes that use the store must be stopped
     Rekey,

@@ -51,7 +51,7 @@ pub(super) struct WalArgs {
 
 #[derive(Subcommand)]
 enum WalCommand {
-    /// Show segments, streams and registers as they would be recovered on the next start
+    /// Show segments, streams and stored state as they would be recovered on the next start
     Inspect {
         #[command(flatten)]
         output: OutputArgs,
@@ -230,10 +230,10 @@ fn print_summary(found: &LogInspection) {
     let shutdown = if found.clean {
         "closed cleanly"
     } else {
-        "not closed cleanly, or in use"
+        "in use or not closed cleanly"
     };
     output::line(format!(
-        "{} segments, {} spare files of {} bytes, {shutdown}, {} torn bytes at the end",
+        "segments: {}, spare files: {} ({} bytes), torn bytes at the end: {}; {shutdown}",
         found.segments.len(),
         found.spares,
         found.spare_bytes,

@@ -133,7 +133,8 @@ pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError>
         WorkflowCommand::Create(create) => create.run(client_args, &client)?,
         WorkflowCommand::Update(update) => update.run(client_args, &client)?,
         WorkflowCommand::Delete { named, discard } => {
-            client.remove(&["workflows", &named.id], *discard)?;
+            let removed = client.remove(&["workflows", &named.id], *discard);
+            removed.map_err(|failure| with_stop_hint(failure, &named.id))?;
             let response = json!({"id": named.id, "deleted": true});
             client_args.print(&response, |_| {
                 output::line(format!("deleted workflow `{}`", named.id));
@@ -203,4 +204,12 @@ fn print_versions(response: &Value) {
         })
         .collect();
     output::table(["VERSION", "SAVED", "AUTHOR", "MESSAGE"], &rows);
+}
+
+/// Adds the command that stops a workflow, if it could not be deleted because it is active.
+fn with_stop_hint(failure: CommandError, id: &str) -> CommandError {
+    if failure.message.ends_with("is active; stop it first") {
+        return failure.with_hint(format!("run `hermod workflow stop {id}`"));
+    }
+    failure
 }

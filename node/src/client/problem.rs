@@ -104,13 +104,17 @@ fn hint(code: ErrorCode) -> Option<&'static str> {
         }
         ErrorCode::Stale => "fetch the object again, review the changes, and resubmit yours",
         ErrorCode::Invalid => {
-            "fix the listed errors; `hermod connectors KIND` shows a connector's options"
+            "fix the listed errors; `hermod connectors TYPE` shows a connector's options"
         }
         ErrorCode::NotFound => {
             "check the URL (`--server`); `hermod run` has no API, and an older node may lack this endpoint"
         }
         ErrorCode::StoreUnavailable | ErrorCode::NodeUnavailable => {
             "try again shortly; `hermod worker list` shows which nodes are up"
+        }
+        ErrorCode::Conflict => "resolve the conflict described above, then run the command again",
+        ErrorCode::NoSuchObject => {
+            "check the ID with the matching `list` command, such as `hermod workflow list`; IDs are case-sensitive"
         }
         ErrorCode::TooManyAttempts => "wait for the indicated time, then try again",
         _ => return None,

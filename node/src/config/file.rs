@@ -40,12 +40,11 @@ pub(super) fn parse(file: &str, text: &str, faults: &mut ConfigErrors) -> FileVa
         let name = name.get_ref();
         let Some(key) = KEYS.iter().find(|key| key.name == name.as_ref()) else {
             let valid_keys: Vec<_> = KEYS.iter().map(|key| key.name).collect();
-            let valid_keys = valid_keys.join("`, `");
-            let suggestion = variable::nearest(name)
-                .map_or_else(String::new, |key| format!("; did you mean `{}`?", key.name));
-            let message = format!(
-                "{location}: unknown key `{name}`{suggestion}; valid keys are `{valid_keys}`"
+            let advice = variable::nearest(name).map_or_else(
+                || format!("valid keys are `{}`", valid_keys.join("`, `")),
+                |key| format!("did you mean `{}`?", key.name),
             );
+            let message = format!("{location}: unknown key `{name}`; {advice}");
             faults.push_at(name, message);
             continue;
         };

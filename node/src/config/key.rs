@@ -160,7 +160,7 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "",
         KeyScope::Node,
         "For a remote worker without database access: the URL at which users reach the \
-         platform, or a comma-separated list of its nodes' URLs",
+         server, or a comma-separated list of its nodes' URLs",
     ),
     key(
         "worker_guid",
@@ -244,8 +244,8 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "worker_reg_token",
         "TOKEN",
         KeyScope::Node,
-        "Token that workers present to register, at least 16 bytes; must match on the platform \
-         and its workers. If unset, the platform generates one and saves it as `worker.token` in \
+        "Token that workers present to register, at least 16 bytes; must match on the server \
+         and its workers. If unset, the server generates one and saves it as `worker.token` in \
          its data directory",
     ),
     key(
@@ -268,7 +268,7 @@ pub(crate) static KEYS: &[ConfigKey] = &[
         "PORT",
         "8080",
         KeyScope::Serve,
-        "Port for the API, web UI, push ingress, probes and metrics; 0 picks a free port",
+        "Port for push ingress, probes, metrics and (except with `hermod run`) the API and web UI; 0 picks a free port",
     ),
     key(
         "listen_socket",
@@ -478,7 +478,7 @@ impl ConfigKey {
             .long(self.flag())
             .value_name(self.value_name)
             .action(ArgAction::Set)
-            .help_heading("Configuration (also settable as HERMOD_NAME or in hermod.toml)")
+            .help_heading("Configuration (also settable as HERMOD_<OPTION> or in hermod.toml)")
             .help(format!("{}{default}", self.summary));
         if self.value_name == "BOOL" {
             argument

@@ -70,7 +70,7 @@ fn unknown_keys_and_invalid_files_are_reported_with_line() {
     assert_eq!(errors.details.len(), 2, "{errors:?}");
     assert!(errors.details.iter().any(|f| {
         f.text
-            .starts_with("h.toml:2: unknown key `prot`; did you mean `port`?; valid keys are ")
+            .starts_with("h.toml:2: unknown key `prot`; did you mean `port`?")
     }));
     let mut errors = ConfigErrors::default();
     file::parse("h.toml", "port = 1\nlisten = \n", &mut errors);

@@ -62,7 +62,7 @@ impl StartupBanner {
             return;
         }
         self.line(&format!(
-            "hermod listens on {} and stores its data in {}",
+            "listening on {} (data directory: {})",
             endpoints.base_url,
             directory.display()
         ));

@@ -182,7 +182,10 @@ fn list_covers_all_workflows_and_other_commands_require_one() {
     ]);
     assert_eq!(all["workflows"], counts);
     let table = text(&run(directory, &["dlq", "list"]).stdout);
-    assert!(table.contains("1 open in workflow `two`"), "{table}");
+    assert!(
+        table.contains("open dead letters in workflow `two`: 1"),
+        "{table}"
+    );
     let unnamed = run(directory, &["dlq", "show", "0"]);
     assert_eq!(unnamed.status.code(), Some(2));
     let errors = text(&unnamed.stderr);

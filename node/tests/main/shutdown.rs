@@ -23,7 +23,7 @@ fn signal_under_load_shuts_down_gracefully_and_delivers_everything() {
         let acknowledged = load.finish();
         assert_eq!(missing(&out, &acknowledged), Vec::<String>::new());
         assert_eq!(
-            node.wait_for_log("all in-flight messages were delivered")["undelivered"],
+            node.wait_for_log("no messages are pending")["undelivered"],
             0
         );
     }
@@ -55,7 +55,7 @@ fn second_signal_forces_exit_and_acknowledged_messages_survive() {
 
         node.signal(signal);
         assert_eq!(node.wait().code(), Some(code), "{}", node.stderr());
-        let forced = node.wait_for_log("shutdown was forced before all messages were delivered");
+        let forced = node.wait_for_log("shutdown forced by a second signal");
         assert_eq!(forced["code"], "HMD-0017");
         drop(lock);
         NodeProcess::run(directory.path(), "w.json").stop();

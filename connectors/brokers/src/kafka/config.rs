@@ -96,7 +96,11 @@ impl KafkaAccess<'_> {
         builder.connect().await.map_err(|error| {
             let error = connector_error(&error);
             let brokers = self.brokers.join("`, `");
-            let message = format!("cannot connect to the cluster at `{brokers}`: {error}");
+            // The library lists the brokers again before it gives the cause.
+            let text = error.to_string();
+            let cause = text.split_once("; last error: ").map_or(text.as_str(), |(_, last)| last);
+            let cause = cause.trim_start_matches("network error: ");
+            let message = format!("cannot connect to Kafka at `{brokers}`: {cause}");
             let remedy = match (self.tls, error.kind()) {
                 (_, ErrorKind::Auth) => {
                     "check `auth` and `tls`: the username, the password, and the CA of the broker's certificate"

@@ -357,7 +357,7 @@ fn connect_error(host: &MongodbHost, hint: &str, error: io::Error) -> ConnectorE
         }
         _ => hint,
     };
-    let message = format!("cannot connect to `{host}`{hint}");
+    let message = format!("cannot connect to `{host}`: {error}{hint}");
     ConnectorError::new(
         hermod_connectors_kit::connection::proxy::connect_error_kind(&error),
         message,

@@ -16,7 +16,7 @@ use super::{
 /// Builds the error for a failed connection to `address`. `hint` is appended and must be empty or
 /// start with a semicolon.
 pub fn connect_error(address: &str, hint: &str, error: io::Error) -> ConnectorError {
-    let message = format!("cannot connect to `{address}`{hint}");
+    let message = format!("cannot connect to `{address}`: {error}{hint}");
     ConnectorError::new(connect_error_kind(&error), message)
         .denied()
         .with_source(error)

@@ -14,7 +14,8 @@ pub(crate) type ConninfoPairs = Vec<(String, String)>;
 pub(crate) enum ConninfoParseError {
     #[error(
         "the connection string is neither a URL (`postgres://user:password@host:5432/db`) nor a \
-         list of keyword/value pairs (`host=… user=…`)"
+         list of keyword/value pairs (`host=… user=…`); to use an environment variable, write \
+         `${{env:NAME}}`"
     )]
     UnknownFormat,
     #[error("the connection string must use the scheme `postgres://` or `postgresql://`")]

@@ -234,7 +234,11 @@ impl PgTargetTable {
                 let similar_name =
                     names.find(|existing| existing.to_lowercase() == name.to_lowercase());
                 let hint = similar_name.map_or_else(
-                    || "add it, or map the existing columns with `columns`".to_owned(),
+                    || {
+                        "set `mapping: auto` to write fields to columns of the same name, map the \
+                         existing columns with `columns`, or add the column"
+                            .to_owned()
+                    },
                     |similar_name| format!("`{similar_name}` exists, but names are case-sensitive"),
                 );
                 return config_error(format!("the table {table} has no column `{name}`; {hint}"));

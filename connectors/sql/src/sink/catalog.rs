@@ -136,7 +136,7 @@ impl SqlTableCatalog {
                 );
                 return Err(
                     ConnectorError::new(ErrorKind::Auth, message).with_remedy(format!(
-                        "create it with a column for each field: CREATE TABLE {} (...)",
+                        "create the table first, with a column for each field: CREATE TABLE {} (...)",
                         name.quoted(|name| store.quoted(name))
                     )),
                 );

@@ -198,7 +198,7 @@ impl PushConnector for GraphqlSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "graphql",
         title: "GraphQL",
-        summary: "Receives each GraphQL POST request as one message, and responds once it is safely accepted.",
+        summary: "Receives each GraphQL POST request as one message, and responds once it is stored.",
         stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,

@@ -210,7 +210,7 @@ impl PushConnector for GrpcSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "grpc",
         title: "gRPC",
-        summary: "Receives each `SourceService.Publish` call as one message, and responds once it is safely accepted.",
+        summary: "Receives each `SourceService.Publish` call as one message, and responds once it is stored.",
         stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,

@@ -182,7 +182,7 @@ impl PushConnector for WebhookSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "webhook",
         title: "Webhook",
-        summary: "Receives each HTTP POST request as one message, and responds once it is safely accepted.",
+        summary: "Receives each HTTP POST request as one message, and responds once it is stored.",
         stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Any,
         confirms: SinkDurability::Accepted,

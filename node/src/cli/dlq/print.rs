@@ -72,11 +72,22 @@ fn print_list(list: &DlqListPage) {
         .collect();
     output::table(
         [
-            "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "ATTEMPTS", "ID", "REASON",
+            "SEQ",
+            "FIRST FAILED",
+            "LAST FAILED",
+            "STATE",
+            "ORIGIN",
+            "KIND",
+            "ATTEMPTS",
+            "ID",
+            "REASON",
         ],
         &rows,
     );
-    output::line(format!("{} open in workflow `{workflow}`", list.open));
+    output::line(format!(
+        "open dead letters in workflow `{workflow}`: {}",
+        list.open
+    ));
     if let Some(next) = list.next {
         output::line(format!("more results: --from {next}"));
     }
@@ -113,7 +124,16 @@ fn print_all(list: &DlqListPage) {
         .collect();
     output::table(
         [
-            "WORKFLOW", "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "ATTEMPTS", "ID", "REASON",
+            "WORKFLOW",
+            "SEQ",
+            "FIRST FAILED",
+            "LAST FAILED",
+            "STATE",
+            "ORIGIN",
+            "KIND",
+            "ATTEMPTS",
+            "ID",
+            "REASON",
         ],
         &rows,
     );
@@ -125,9 +145,9 @@ fn print_all(list: &DlqListPage) {
             )
         });
         output::line(format!(
-            "{} open in workflow `{}`{}",
-            count.open,
+            "open dead letters in workflow `{}`: {}{}",
             count.workflow,
+            count.open,
             more.unwrap_or_default()
         ));
     }
@@ -152,7 +172,15 @@ pub(super) fn groups(found: &ExtendedDeadLetterGroups) {
         })
         .collect();
     output::table(
-        ["COUNT", "AGAIN", "AT", "KIND", "FIRST", "LAST", "REASON"],
+        [
+            "COUNT",
+            "FAILED AGAIN",
+            "ORIGIN",
+            "KIND",
+            "FIRST FAILED",
+            "LAST FAILED",
+            "REASON",
+        ],
         &rows,
     );
     output::line(format!("{} open", found.total));

@@ -206,12 +206,12 @@ impl RemoteDlq<'_> {
         let mut nodes = page.data.into_iter().filter(|letter| letter.seq == seq);
         match (nodes.next(), nodes.next()) {
             (Some(only), None) => Ok(only.node),
-            (None, _) => Err(CommandError::new(
-                ErrorCode::NoSuchObject,
-                format!(
-                    "workflow `{workflow}` has no dead letter {seq} on the nodes that responded"
-                ),
-            )),
+            (None, _) => {
+                warn_unreachable(&page.nodes);
+                let message = format!("dead letter {seq} was not found in workflow `{workflow}`");
+                Err(CommandError::new(ErrorCode::NoSuchObject, message)
+                    .with_hint("list open dead letters with `hermod dlq list`"))
+            }
             (Some(first), Some(second)) => {
                 let message = format!(
                     "dead letter {seq} exists on multiple nodes, including `{}` and `{}`",
@@ -325,11 +325,23 @@ fn print_list(workflow: &str, limit: u64, page: &ExtendedDeadLetterPage) {
     let rows: Vec<_> = page.data.iter().map(row).collect();
     output::table(
         [
-            "NODE", "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "ATTEMPTS", "ID", "REASON",
+            "NODE",
+            "SEQ",
+            "FIRST FAILED",
+            "LAST FAILED",
+            "STATE",
+            "ORIGIN",
+            "KIND",
+            "ATTEMPTS",
+            "ID",
+            "REASON",
         ],
         &rows,
     );
-    output::line(format!("{} matching in workflow `{workflow}`", page.total));
+    output::line(format!(
+        "matching dead letters in workflow `{workflow}`: {}",
+        page.total
+    ));
     let page_size = limit.min(LIMIT_MAX);
     let is_truncated = |node: &&NodeResponseStatus| {
         let of_node = page.data.iter().filter(|letter| letter.node == node.node);

@@ -36,7 +36,7 @@ pub(super) fn show(
             .map(listed_status)
             .collect();
         client_args.print(&json!({"data": statuses}), |response| {
-            print_all(&response["data"]);
+            print_all(&response["data"], cell);
         });
         return Ok(());
     };
@@ -46,7 +46,7 @@ pub(super) fn show(
         None => listed_status(&workflow),
     };
     client_args.print(&status, |status| {
-        print_all(&Value::Array(vec![status.clone()]));
+        print_all(&Value::Array(vec![status.clone()]), full_cell);
         print_sinks(&status["sinks"]);
     });
     Ok(())
@@ -133,7 +133,15 @@ fn format_status_line(status: &Value) -> String {
     line
 }
 
-fn print_all(statuses: &Value) {
+/// Formats a table cell without truncating it, so that an error keeps its cause and its fix.
+fn full_cell(value: &Value) -> String {
+    match value {
+        Value::String(text) => truncate(text, usize::MAX),
+        other => cell(other),
+    }
+}
+
+fn print_all(statuses: &Value, format_reason: fn(&Value) -> String) {
     let statuses = statuses.as_array().into_iter().flatten();
     let rows: Vec<_> = statuses
         .map(|status| {
@@ -148,7 +156,7 @@ fn print_all(statuses: &Value) {
                 cell(&status["version"]),
                 cell(&status["buffered"]),
                 cell(&status["dead_letters"]),
-                cell(reason(status)),
+                format_reason(reason(status)),
             ]
         })
         .collect();
@@ -170,7 +178,9 @@ fn print_sinks(sinks: &Value) {
     };
     let rows: Vec<_> = sinks
         .iter()
-        .map(|sink| ["id", "type", "backlog", "lagging", "blocked"].map(|name| cell(&sink[name])))
+        .map(|sink| {
+            ["id", "type", "backlog", "lagging", "blocked"].map(|name| full_cell(&sink[name]))
+        })
         .collect();
     output::line("");
     output::table(["SINK", "TYPE", "BACKLOG", "LAGGING", "BLOCKED"], &rows);

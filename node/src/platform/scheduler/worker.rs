@@ -279,7 +279,7 @@ impl WorkflowWorker {
         for id in unwanted {
             if let Some(running) = self.running.remove(&id) {
                 let why = match desired.get(&id) {
-                    Some(_) => "it was changed",
+                    Some(_) => "its definition changed, so it will restart",
                     None if self.desired.exists(&id) => {
                         "it is inactive or assigned to another worker"
                     }

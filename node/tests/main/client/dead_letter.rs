@@ -42,7 +42,8 @@ fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
     let seqs: Vec<_> = seqs.iter().map(u64::to_string).collect();
     let table = platform.ok(&["dlq", "list"]);
     assert!(
-        table.contains("sink file") && table.contains("4 matching in workflow `orders`"),
+        table.contains("sink file")
+            && table.contains("matching dead letters in workflow `orders`: 4"),
         "{table}"
     );
     let shown: Value = serde_json::from_str(&platform.ok(&["dlq", "show", &seqs[1]])).unwrap();

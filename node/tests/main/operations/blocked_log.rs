@@ -108,10 +108,7 @@ fn queued_lines_arrive_when_the_reader_resumes() {
     node.assert_works(directory.path());
     node.terminate();
     let log: Vec<_> = BufReader::new(reader).lines().map(Result::unwrap).collect();
-    for expected in [
-        r#""message":"ready""#,
-        "all in-flight messages were delivered",
-    ] {
+    for expected in [r#""message":"ready""#, "no messages are pending"] {
         assert!(log.iter().any(|line| line.contains(expected)), "{expected}");
     }
     node.assert_exits_cleanly();

@@ -318,7 +318,7 @@ impl SourceConnector for LocalFilesSource {
     const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "file",
         title: "File",
-        summary: "Reads CSV, JSON, workbooks or plain lines from local files, either once or following \
+        summary: "Reads CSV, JSON, spreadsheets or plain lines from local files, either once or following \
          them as they grow and rotate.",
         stability: ConnectorStability::Stable,
         locality: ConnectorLocality::Node,
