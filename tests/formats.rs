@@ -1,8 +1,5 @@
 //! Tests formats with real connectors: posted CSV is written to a file as JSON.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test may end on what it did not expect"
-)]
+#![expect(clippy::unwrap_used, reason = "tests may panic on unexpected results")]
 
 use std::{fs, path::Path, time::Duration};
 

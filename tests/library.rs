@@ -1,9 +1,6 @@
 //! Tests programs that embed the library: the current example, and one written against each
 //! release.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test may end on what it did not expect"
-)]
+#![expect(clippy::unwrap_used, reason = "tests may panic on unexpected results")]
 
 use std::{
     fs,

@@ -80,7 +80,7 @@ fn stored_documents(server: &OpenSearchTestServer, index: &str) -> Vec<(String, 
 fn factory(url: &str, index: &str, mut config: Value) -> Arc<dyn SinkFactory> {
     config["url"] = url.into();
     config["index"] = index.into();
-    let entry = hermod_connectors::sink("elasticsearch").expect("it is registered");
+    let entry = hermod_connectors::sink("elasticsearch").expect("the connector is registered");
     let factory = entry.configure(&config);
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }

@@ -224,7 +224,7 @@ async fn json_array_mode_rejects_only_non_json_messages() {
 }
 
 #[tokio::test]
-async fn case_es3_honors_per_message_results() {
+async fn honors_per_message_results() {
     let server = MockHttpServer::start();
     let config = json!({"url": server.url("/"), "mode": "ndjson", "items": "/items"});
     assert!(factory(&config).spec().partial);
@@ -322,7 +322,7 @@ async fn batch_level_failure_is_an_error() {
 }
 
 #[tokio::test]
-async fn case_http5_temporary_404_drops_no_messages() {
+async fn temporary_404_drops_no_messages() {
     let server = MockHttpServer::start();
     let mut sink = open(json!({"url": server.url("/")})).await;
     server.script([MockHttpAction::status(404), MockHttpAction::status(404)]);
@@ -337,7 +337,7 @@ async fn case_http5_temporary_404_drops_no_messages() {
 }
 
 #[tokio::test]
-async fn case_http6_retry_after_reaches_the_engine() {
+async fn retry_after_reaches_the_engine() {
     let server = MockHttpServer::start();
     let mut sink = open(json!({"url": server.url("/")})).await;
     server.script([MockHttpAction::status(429).with_header("Retry-After", "17")]);
@@ -371,7 +371,7 @@ async fn redirects_are_not_followed() {
 }
 
 #[tokio::test]
-async fn case_http7_all_network_failures_are_retryable() {
+async fn all_network_failures_are_retryable() {
     let mut server = MockHttpServer::start();
     let config = json!({"url": server.url("/")});
     let mut short_timeout = config.clone();

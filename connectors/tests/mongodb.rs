@@ -70,7 +70,7 @@ fn factory(address: &str, collection: &str, overrides: &Value) -> Arc<dyn SinkFa
     for (name, value) in overrides.as_object().expect("an object") {
         config[name] = value.clone();
     }
-    let entry = hermod_connectors::sink("mongodb").expect("it is registered");
+    let entry = hermod_connectors::sink("mongodb").expect("the connector is registered");
     let factory = entry.configure(&config);
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }

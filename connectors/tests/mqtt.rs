@@ -42,13 +42,13 @@ fn broker_config(server: &MosquittoTestBroker, overrides: &Value) -> Value {
 }
 
 fn sink(config: &Value) -> Arc<dyn SinkFactory> {
-    let entry = hermod_connectors::sink("mqtt").expect("it is registered");
+    let entry = hermod_connectors::sink("mqtt").expect("the connector is registered");
     let factory = entry.configure(config);
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 fn source(config: &Value) -> Arc<dyn SourceFactory> {
-    let entry = hermod_connectors::source("mqtt").expect("it is registered");
+    let entry = hermod_connectors::source("mqtt").expect("the connector is registered");
     let opener = entry.configure(config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
         hermod_sdk::SourceOpener::Pull(factory) => factory,

@@ -94,14 +94,14 @@ impl NatsTestClient {
 }
 
 fn sink(kind: &str, config: &Value) -> Arc<dyn SinkFactory> {
-    let entry = hermod_connectors::sink(kind).expect("it is registered");
+    let entry = hermod_connectors::sink(kind).expect("the connector is registered");
     entry
         .configure(config)
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 fn source(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
-    let entry = hermod_connectors::source(kind).expect("it is registered");
+    let entry = hermod_connectors::source(kind).expect("the connector is registered");
     let opener = entry.configure(config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
         hermod_sdk::SourceOpener::Pull(factory) => factory,

@@ -172,7 +172,7 @@ async fn applies_deletes_and_last_operation_per_id_wins() {
 }
 
 #[tokio::test]
-async fn case_sql1_redelivered_batch_is_not_applied_twice() {
+async fn redelivered_batch_is_not_applied_twice() {
     let schema = create_schema();
     let table = format!("{schema}.log");
     // With no key and no upsert, only the committed offset prevents duplicates.
@@ -205,7 +205,7 @@ async fn case_sql1_redelivered_batch_is_not_applied_twice() {
 }
 
 #[tokio::test]
-async fn case_sql3_two_sinks_on_one_table_have_separate_offsets_and_do_not_deadlock() {
+async fn two_sinks_on_one_table_have_separate_offsets_and_do_not_deadlock() {
     let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
     let mut other = context(1);
@@ -236,7 +236,7 @@ async fn case_sql3_two_sinks_on_one_table_have_separate_offsets_and_do_not_deadl
 }
 
 #[tokio::test]
-async fn case_sql5_maps_payload_fields_to_typed_columns() {
+async fn maps_payload_fields_to_typed_columns() {
     let schema = create_schema();
     let table = format!("{schema}.orders");
     let config = config(
@@ -285,7 +285,7 @@ async fn case_sql5_maps_payload_fields_to_typed_columns() {
 }
 
 #[tokio::test]
-async fn case_sql4_upserts_into_table_with_only_key_columns() {
+async fn upserts_into_table_with_only_key_columns() {
     let schema = create_schema();
     let table = format!("{schema}.pairs");
     let config = config(

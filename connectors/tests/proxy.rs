@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 use super::http::tls::TlsProxy;
 
 async fn probe_sink(kind: &str, config: &Value) -> Result<(), ConnectorError> {
-    let entry = sink(kind).expect("it is registered");
+    let entry = sink(kind).expect("the connector is registered");
     let factory = entry.configure(config);
     let factory = factory.unwrap_or_else(|problems| panic!("{problems}"));
     factory.probe().await
 }
 
 async fn probe_source(kind: &str, config: &Value) -> Result<(), ConnectorError> {
-    let entry = source(kind).expect("it is registered");
+    let entry = source(kind).expect("the connector is registered");
     match entry.configure(config) {
         Ok(SourceOpener::Pull(factory)) => factory.probe().await,
         Ok(SourceOpener::Push { .. }) => panic!("not a pull source"),

@@ -14,7 +14,7 @@ const LIMIT: ReadLimit = ReadLimit {
 };
 
 pub(crate) fn source(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
-    let entry = hermod_connectors::source(kind).expect("it is registered");
+    let entry = hermod_connectors::source(kind).expect("the connector is registered");
     let opener = entry.configure(config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
         SourceOpener::Pull(factory) => factory,

@@ -17,7 +17,7 @@ use super::postgres::context;
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn factory(kind: &str, config: &Value) -> Arc<dyn SinkFactory> {
-    let sink = hermod_connectors::sink(kind).expect("it is registered");
+    let sink = hermod_connectors::sink(kind).expect("the connector is registered");
     sink.configure(config)
         .unwrap_or_else(|problems| panic!("{problems}"))
 }

@@ -104,7 +104,10 @@ async fn serve_connection(
     received: Arc<Mutex<ReceivedTraffic>>,
     mut outbound: broadcast::Receiver<Frame>,
 ) {
-    #[expect(clippy::result_large_err, reason = "what the library calls")]
+    #[expect(
+        clippy::result_large_err,
+        reason = "the library requires this signature"
+    )]
     let record_handshake =
         |request: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
             let headers = request.headers().iter();
@@ -151,7 +154,7 @@ async fn serve_connection(
 }
 
 fn sink(config: &Value) -> Arc<dyn SinkFactory> {
-    let entry = hermod_connectors::sink("websocket").expect("it is registered");
+    let entry = hermod_connectors::sink("websocket").expect("the connector is registered");
     let factory = entry.configure(config);
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }

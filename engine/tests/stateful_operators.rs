@@ -48,7 +48,7 @@ fn results(sink: &MemorySink) -> BTreeMap<String, Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn w12_window_counts_each_message_once_across_repeated_crashes() {
+async fn window_counts_each_message_once_across_repeated_crashes() {
     let config = json!({
         "by": ["key"], "time": "at", "size": "10s", "wait": "0s", "idle": "0s",
         "compute": [{"function": "count", "to": "count"}, {"function": "sum", "field": "n", "to": "sum"}]
@@ -115,7 +115,7 @@ async fn w12_window_counts_each_message_once_across_repeated_crashes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn w13_redelivered_message_is_not_its_own_duplicate() {
+async fn redelivered_message_is_not_its_own_duplicate() {
     let (dir, sink) = (tempfile::tempdir().unwrap(), MemorySink::new());
     sink.set_down(true);
     let message = |id: &str| Message::new(id.to_owned(), r#"{"order":7}"#);

@@ -1,9 +1,6 @@
 //! Checks that every registered format meets the common requirements, and generates the format
 //! reference in the manual.
-#![expect(
-    clippy::unwrap_used,
-    reason = "a test may end on what it did not expect"
-)]
+#![expect(clippy::unwrap_used, reason = "tests may panic on unexpected results")]
 
 use std::{fs, path::Path};
 

@@ -97,10 +97,10 @@ async fn encoded_message_carries_schema_id_and_round_trips() {
     assert_eq!(reason, "schema 65536 was not found in the registry");
 }
 
-/// W9: a registry outage causes no dead letters. Messages with cached schemas are decoded, and the
+/// A registry outage causes no dead letters. Messages with cached schemas are decoded, and the
 /// rest wait.
 #[tokio::test]
-async fn w9_cached_schemas_decode_during_registry_outage_and_others_wait() {
+async fn cached_schemas_decode_during_registry_outage_and_others_wait() {
     let mut registry = SchemaRegistryTestServer::start();
     let settings = json!({"subject": "people", "type": "avro", "schema": PERSON});
     let data = encode(

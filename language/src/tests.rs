@@ -32,7 +32,7 @@ fn evaluate_condition(text: &str, message: &mut Message) -> Result<bool, String>
 }
 
 #[test]
-fn w1_numbers_in_parsed_json_are_numbers() {
+fn numbers_in_parsed_json_are_numbers() {
     let payload = r#"{"raw":"{\"a\":1.5}"}"#;
     assert_eq!(
         transform(".x = parse_json!(.raw)", payload).unwrap(),
@@ -45,7 +45,7 @@ fn w1_numbers_in_parsed_json_are_numbers() {
 }
 
 #[test]
-fn w2_unchanged_fields_keep_order_and_number_format() {
+fn unchanged_fields_keep_order_and_number_format() {
     let payload = r#"{"z":1.10,"b":18446744073709551615,"a":1e3}"#;
     assert_eq!(
         transform(".new = 1", payload).unwrap(),
@@ -93,7 +93,7 @@ fn copied_number_keeps_its_digits() {
 }
 
 #[test]
-fn w3_failed_program_leaves_message_unchanged() {
+fn failed_program_leaves_message_unchanged() {
     let mut message = Message::new("m", r#"{"raw":"x"}"#);
     let before = message.clone();
     let program = program(".foo = 2\n.bar = parse_json!(.raw)");
@@ -106,7 +106,7 @@ fn w3_failed_program_leaves_message_unchanged() {
 }
 
 #[test]
-fn w3_unserializable_result_leaves_payload_unchanged() {
+fn unserializable_result_leaves_payload_unchanged() {
     let text = r#"{ "raw" : "/w==",  "price":1.50 }"#;
     let mut message = Message::new("m", text);
     let program = program(".price = 2\n.made = decode_base64!(.raw)");
@@ -116,7 +116,7 @@ fn w3_unserializable_result_leaves_payload_unchanged() {
 }
 
 #[test]
-fn w4_rejects_huge_array_index() {
+fn rejects_huge_array_index() {
     let payload = r#"{"n":99999999999,"arr":[1]}"#;
     let error = transform(".arr = set!(.arr, [.n], 1)", payload).unwrap_err();
     assert!(error.contains("99999999999 exceeds the limit"), "{error}");

@@ -330,10 +330,7 @@ pub(crate) async fn try_run_with(
 pub(crate) fn serve(server: Server<MockNode>) -> RunningServer {
     let (address, stop) = (server.address(), CancellationToken::new());
     let grpc = server.grpc_address();
-    #[allow(
-        clippy::disallowed_methods,
-        reason = "a test owns its tasks by their handles"
-    )]
+    #[allow(clippy::disallowed_methods, reason = "the test owns the task handles")]
     let task = tokio::spawn(server.run(stop.clone()));
     RunningServer {
         address,

@@ -21,7 +21,7 @@ fn mock_cluster(items: &[Value]) -> MockHttpServer {
 }
 
 #[tokio::test]
-async fn case_es1_es2_only_transiently_failed_items_are_retried() {
+async fn only_transiently_failed_items_are_retried() {
     let busy = |status: u16, kind: &str| json!({"index": {"status": status, "error": {"type": kind, "reason": "queue capacity"}}});
     let server = mock_cluster(&[
         json!({"index": {"status": 201}}),
@@ -39,7 +39,7 @@ async fn case_es1_es2_only_transiently_failed_items_are_retried() {
 }
 
 #[tokio::test]
-async fn case_es3_document_violating_mapping_is_rejected_individually() {
+async fn document_violating_mapping_is_rejected_individually() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     create_index(
         server,
@@ -60,7 +60,7 @@ async fn case_es3_document_violating_mapping_is_rejected_individually() {
 }
 
 #[tokio::test]
-async fn case_es4_es6_documents_created_before_lost_response_count_as_written() {
+async fn documents_created_before_lost_response_count_as_written() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let mut sink = open(&*factory(
         &server.url(),
@@ -76,7 +76,7 @@ async fn case_es4_es6_documents_created_before_lost_response_count_as_written() 
 }
 
 #[tokio::test]
-async fn case_es5_subfield_of_text_field_is_rejected_without_resending_others() {
+async fn subfield_of_text_field_is_rejected_without_resending_others() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
     let texts = [
@@ -91,7 +91,7 @@ async fn case_es5_subfield_of_text_field_is_rejected_without_resending_others() 
 }
 
 #[tokio::test]
-async fn case_long_key_oversized_id_rejects_only_its_document() {
+async fn long_key_oversized_id_rejects_only_its_document() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
     let ids = ["a".to_owned(), "ü".repeat(256) + "x", "ü".repeat(256)];
@@ -103,7 +103,7 @@ async fn case_long_key_oversized_id_rejects_only_its_document() {
 }
 
 #[tokio::test]
-async fn case_foreign_versions_newer_external_version_is_reported() {
+async fn foreign_versions_newer_external_version_is_reported() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let version = i64::MAX - 1;
     let path = format!("/{index}/_doc/id-000?version={version}&version_type=external");
@@ -132,7 +132,7 @@ async fn case_foreign_versions_newer_external_version_is_reported() {
 }
 
 #[tokio::test]
-async fn case_disk_at_flood_stage_is_retried_until_block_is_lifted() {
+async fn disk_at_flood_stage_is_retried_until_block_is_lifted() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     create_index(server, &index, &json!({}));
     let block = |enabled: Value| {
@@ -189,7 +189,7 @@ async fn case_413_oversized_request_is_split() {
 }
 
 #[tokio::test]
-async fn case_first_value_decides_type_and_rejection_names_index_field_type_and_value() {
+async fn first_value_decides_type_and_rejection_names_index_field_type_and_value() {
     let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.url(), &index, json!({}))).await;
     let texts = [r#"{"t":"2020-06-09"}"#, r#"{"t":"-"}"#].map(str::to_owned);
@@ -202,7 +202,7 @@ async fn case_first_value_decides_type_and_rejection_names_index_field_type_and_
 }
 
 #[tokio::test]
-async fn case_narrow_key_write_only_api_key_passes_connection_test() {
+async fn narrow_key_write_only_api_key_passes_connection_test() {
     let forbidden =
         json!({"error": {"type": "security_exception", "reason": "unauthorized"}, "status": 403})
             .to_string();

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::{batch, config, killable_server, open, shared, source};
 
 #[tokio::test]
-async fn case_k8_partitions_keys_like_java_client() {
+async fn partitions_keys_like_java_client() {
     let server = shared();
     server.create("k8", 10, &[]);
     let mut sink = open(&config(server, "k8", json!({}))).await;
@@ -22,7 +22,7 @@ async fn case_k8_partitions_keys_like_java_client() {
 }
 
 #[tokio::test]
-async fn case_k5_rejects_only_oversized_message_and_reports_both_sizes() {
+async fn rejects_only_oversized_message_and_reports_both_sizes() {
     let server = shared();
     for exactly_once in [true, false] {
         let topic = format!("k5-{exactly_once}");
@@ -61,7 +61,7 @@ async fn case_k5_rejects_only_oversized_message_and_reports_both_sizes() {
 /// Copies duplicate headers, binary data, a tombstone and timestamps between topics with every
 /// compression codec.
 #[tokio::test]
-async fn case_k9_records_round_trip_unchanged() {
+async fn records_round_trip_unchanged() {
     let server = shared();
     server.create("k9", 1, &[]);
     let headers: Vec<(String, Option<Vec<u8>>)> = vec![
@@ -101,7 +101,7 @@ async fn case_k9_records_round_trip_unchanged() {
 }
 
 #[tokio::test]
-async fn case_k4_commit_marker_is_not_lag_and_open_transaction_is_reported() {
+async fn commit_marker_is_not_lag_and_open_transaction_is_reported() {
     let server = shared();
     server.create("k4", 1, &[]);
     let record = [KafkaTestRecord::new("k", "v")];
@@ -128,7 +128,7 @@ async fn case_k4_commit_marker_is_not_lag_and_open_transaction_is_reported() {
 }
 
 #[tokio::test]
-async fn case_k6_outage_longer_than_all_timeouts_loses_nothing() {
+async fn outage_longer_than_all_timeouts_loses_nothing() {
     let mut server = killable_server().await;
     let second = batch(1, vec![Message::new("2", "b")]);
     let mut sinks = Vec::new();
@@ -167,7 +167,7 @@ async fn case_k6_outage_longer_than_all_timeouts_loses_nothing() {
 }
 
 #[tokio::test]
-async fn case_k10_refreshes_topic_metadata_after_long_idle_period() {
+async fn refreshes_topic_metadata_after_long_idle_period() {
     let server = shared();
     server.create("silent", 1, &[]);
     let mut sink = open(&config(server, "silent", json!({}))).await;

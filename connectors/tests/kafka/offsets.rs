@@ -15,7 +15,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn case_k1_reports_records_lost_to_retention_as_gap_with_count() {
+async fn reports_records_lost_to_retention_as_gap_with_count() {
     let server = shared();
     server.create("k1", 1, &[]);
     let records: Vec<KafkaTestRecord> = (0..10).map(|_| KafkaTestRecord::new("k", "v")).collect();
@@ -53,7 +53,7 @@ async fn case_k1_reports_records_lost_to_retention_as_gap_with_count() {
 }
 
 #[tokio::test]
-async fn case_k2_detects_recreated_topic() {
+async fn detects_recreated_topic() {
     let server = shared();
     server.create("k2", 1, &[]);
     server.produce("k2", &[KafkaTestRecord::new("k", "v")]);
@@ -88,7 +88,7 @@ async fn case_k2_detects_recreated_topic() {
 }
 
 #[tokio::test]
-async fn case_k3_reads_added_partition_from_beginning() {
+async fn reads_added_partition_from_beginning() {
     let server = shared();
     server.create("k3", 1, &[]);
     server.produce("k3", &[KafkaTestRecord::new("k", "old")]);
@@ -111,7 +111,7 @@ async fn case_k3_reads_added_partition_from_beginning() {
 }
 
 #[tokio::test]
-async fn case_k7_stale_member_does_not_overwrite_successor_commit() {
+async fn stale_member_does_not_overwrite_successor_commit() {
     let server = shared();
     server.create("k7", 1, &[]);
     let records: Vec<KafkaTestRecord> = (0..10).map(|_| KafkaTestRecord::new("k", "v")).collect();
@@ -150,7 +150,7 @@ async fn case_k7_stale_member_does_not_overwrite_successor_commit() {
 
 /// No confirmed record is dropped on close, skipped or reordered.
 #[tokio::test]
-async fn case_k10_reads_confirmed_records_in_order_with_small_limits() {
+async fn reads_confirmed_records_in_order_with_small_limits() {
     const COUNT: u64 = 3000;
     let server = shared();
     for exactly_once in [true, false] {

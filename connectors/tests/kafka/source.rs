@@ -163,7 +163,7 @@ async fn source_kafka() {
 }
 
 #[tokio::test]
-async fn case_k10_moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
+async fn moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
     let server = shared();
     server.create("shared-out", 4, &[]);
     let record = |partition: i32, value: &str| KafkaTestRecord {

@@ -41,7 +41,7 @@ fn mock_server(
 }
 
 #[tokio::test]
-async fn case_last_change_to_key_in_batch_wins() {
+async fn last_change_to_key_in_batch_wins() {
     let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let change = |operation, n: u32| {
@@ -64,7 +64,7 @@ async fn case_last_change_to_key_in_batch_wins() {
 }
 
 #[tokio::test]
-async fn case_replayed_inserts_count_existing_documents_as_written() {
+async fn replayed_inserts_count_existing_documents_as_written() {
     let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let overrides = json!({"operation": "insert"});
     let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
@@ -85,7 +85,7 @@ async fn case_replayed_inserts_count_existing_documents_as_written() {
 }
 
 #[tokio::test]
-async fn case_dollar_prefixed_fields_are_rejected_consistently() {
+async fn dollar_prefixed_fields_are_rejected_consistently() {
     let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let dollar_batch = || {
@@ -129,7 +129,7 @@ async fn case_11000_on_non_id_field_dead_letters_only_that_message() {
 }
 
 #[tokio::test]
-async fn case_unique_values_can_move_between_documents_in_one_batch() {
+async fn unique_values_can_move_between_documents_in_one_batch() {
     let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let index = doc! {"key": {"seat": 1}, "name": "seat_1", "unique": true};
     run_command(
@@ -166,7 +166,7 @@ async fn case_unique_values_can_move_between_documents_in_one_batch() {
 }
 
 #[tokio::test]
-async fn case_rejects_only_document_over_16_mib() {
+async fn rejects_only_document_over_16_mib() {
     let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let overrides = json!({"document": "text"});
     let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
@@ -182,7 +182,7 @@ async fn case_rejects_only_document_over_16_mib() {
 }
 
 #[tokio::test]
-async fn case_write_concern_is_journaled_majority_regardless_of_uri() {
+async fn write_concern_is_journaled_majority_regardless_of_uri() {
     let received = Arc::new(Mutex::new(Vec::new()));
     let recorder = Arc::clone(&received);
     let server = mock_server(move |body, command| {
@@ -215,7 +215,7 @@ async fn case_write_concern_is_journaled_majority_regardless_of_uri() {
 }
 
 #[tokio::test]
-async fn case_retries_write_not_confirmed_by_majority() {
+async fn retries_write_not_confirmed_by_majority() {
     let attempts = Arc::new(AtomicU32::new(0));
     let count = Arc::clone(&attempts);
     let server = mock_server(move |_, _| {
@@ -240,7 +240,7 @@ async fn case_retries_write_not_confirmed_by_majority() {
 }
 
 #[tokio::test]
-async fn case_failover_errors_pause_and_permission_errors_name_role() {
+async fn failover_errors_pause_and_permission_errors_name_role() {
     let server = mock_server(|body, _| {
         let code = match body.get_str("update").unwrap() {
             "stepdown" => 10107,

@@ -25,7 +25,7 @@ pub(super) fn source_factory(server: &MockReplicaSet, overrides: &Value) -> Arc<
     for (name, value) in overrides.as_object().expect("an object") {
         config[name] = value.clone();
     }
-    let entry = hermod_connectors::source("mongodb").expect("it is registered");
+    let entry = hermod_connectors::source("mongodb").expect("the connector is registered");
     match entry.configure(&config) {
         Ok(SourceOpener::Pull(factory)) => factory,
         Ok(SourceOpener::Push { .. }) => panic!("not a pull source"),
@@ -145,7 +145,7 @@ async fn emits_snapshot_then_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_update_of_deleted_document_is_flagged_and_lists_changed_fields() {
+async fn update_of_deleted_document_is_flagged_and_lists_changed_fields() {
     let server = MockReplicaSet::start();
     let mut source = open(
         &*source_factory(&server, &json!({"snapshot": "never"})),
@@ -166,7 +166,7 @@ async fn case_update_of_deleted_document_is_flagged_and_lists_changed_fields() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_expired_resume_token_stops_source_and_reports_gap() {
+async fn expired_resume_token_stops_source_and_reports_gap() {
     let server = MockReplicaSet::start();
     let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
@@ -187,7 +187,7 @@ async fn case_expired_resume_token_stops_source_and_reports_gap() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_oversized_event_is_reassembled_or_reported() {
+async fn oversized_event_is_reassembled_or_reported() {
     let server = MockReplicaSet::start();
     let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
@@ -220,7 +220,7 @@ async fn case_oversized_event_is_reassembled_or_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_resumes_after_dropped_or_renamed_collection_is_recreated() {
+async fn resumes_after_dropped_or_renamed_collection_is_recreated() {
     let server = MockReplicaSet::start();
     let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
@@ -251,7 +251,7 @@ async fn case_resumes_after_dropped_or_renamed_collection_is_recreated() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_idle_collection_advances_resume_token() {
+async fn idle_collection_advances_resume_token() {
     let server = MockReplicaSet::start();
     let factory = source_factory(&server, &json!({"heartbeat_ms": 100}));
     let mut source = open(&*factory, None).await;
@@ -271,7 +271,7 @@ async fn case_idle_collection_advances_resume_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_standalone_server_has_no_change_streams() {
+async fn standalone_server_has_no_change_streams() {
     let server = MockReplicaSet::start();
     server.inject_error(
         "$changeStream",

@@ -10,7 +10,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn case_m1_large_message_is_delivered_and_does_not_block_others() {
+async fn large_message_is_delivered_and_does_not_block_others() {
     let (server, large) = (MosquittoTestBroker::shared(), "x".repeat(1 << 20));
     for version in VERSIONS {
         let topic = unique_name("large");
@@ -26,7 +26,7 @@ async fn case_m1_large_message_is_delivered_and_does_not_block_others() {
 }
 
 #[tokio::test]
-async fn case_m2_acknowledgment_from_previous_connection_is_ignored() {
+async fn acknowledgment_from_previous_connection_is_ignored() {
     let (server, topic) = (MosquittoTestBroker::shared(), unique_name("late"));
     let config = broker_config(server, &json!({"topics": [topic], "client_id": topic}));
     let mut reader = MqttTestReader::open(&config, None).await;
@@ -55,7 +55,7 @@ async fn case_m2_acknowledgment_from_previous_connection_is_ignored() {
 }
 
 #[tokio::test]
-async fn case_m3_forbidden_topic_is_dead_lettered_and_topic_without_subscribers_is_written() {
+async fn forbidden_topic_is_dead_lettered_and_topic_without_subscribers_is_written() {
     let server = MosquittoTestBroker::start_prepared(|dir| {
         std::fs::write(dir.join("rights"), "topic readwrite open/#\n").unwrap();
         "acl_file FOLDER/rights".to_owned()
@@ -90,7 +90,7 @@ async fn case_m3_forbidden_topic_is_dead_lettered_and_topic_without_subscribers_
 /// Mosquitto 2.0 disconnects without a reason code, even with MQTT 5. If a broker does send the
 /// reason, the workflow stops.
 #[tokio::test]
-async fn case_m4_reports_client_id_in_use() {
+async fn reports_client_id_in_use() {
     let (server, topic) = (MosquittoTestBroker::shared(), unique_name("two"));
     for version in VERSIONS {
         let config = json!({"topics": [topic], "client_id": topic, "version": version});
@@ -115,7 +115,7 @@ async fn case_m4_reports_client_id_in_use() {
 }
 
 #[tokio::test]
-async fn case_m5_removed_topics_are_no_longer_delivered() {
+async fn removed_topics_are_no_longer_delivered() {
     let server = MosquittoTestBroker::shared();
     for version in VERSIONS {
         let root = unique_name("changed");
@@ -146,7 +146,7 @@ async fn case_m5_removed_topics_are_no_longer_delivered() {
 }
 
 #[tokio::test]
-async fn case_m6_check_warns_about_mosquitto_queue_limit() {
+async fn check_warns_about_mosquitto_queue_limit() {
     let server = MosquittoTestBroker::start();
     let topic = unique_name("away");
     let config = broker_config(&server, &json!({"topics": [topic], "client_id": topic}));
@@ -171,7 +171,7 @@ async fn case_m6_check_warns_about_mosquitto_queue_limit() {
 }
 
 #[tokio::test]
-async fn case_m7_rejects_messages_that_broker_would_acknowledge_and_drop() {
+async fn rejects_messages_that_broker_would_acknowledge_and_drop() {
     let server = MosquittoTestBroker::start_with("message_size_limit 1000");
     let topic = unique_name("limit");
     let listener = broker_config(&server, &json!({"topics": [topic], "client_id": topic}));

@@ -14,7 +14,7 @@ use super::{batch, config, factory, note_change, open, outcome_codes, rows, writ
 const CREATE: Operation = Operation::Create;
 
 #[tokio::test]
-async fn case_sql2_upsert_does_not_touch_rows_with_other_keys() {
+async fn upsert_does_not_touch_rows_with_other_keys() {
     let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE users (id bigint PRIMARY KEY, note varchar(50) UNIQUE)");
     let mut sink = open(&database, json!({})).await;

@@ -296,7 +296,7 @@ async fn rejects_replicated_rows_for_own_offset_table() {
 }
 
 #[tokio::test]
-async fn case_sql6_converts_timestamps_with_offset_to_utc() {
+async fn converts_timestamps_with_offset_to_utc() {
     let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE t (id int PRIMARY KEY, at datetime(3))");
     let mut sink = open(&database, json!({"table": "t", "mapping": "auto"})).await;

@@ -15,7 +15,7 @@ fn numbered_messages(range: std::ops::Range<u32>) -> Vec<Message> {
 }
 
 #[tokio::test]
-async fn case_n1_reports_recreated_stream_as_gap_unless_configured_to_continue() {
+async fn reports_recreated_stream_as_gap_unless_configured_to_continue() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
     for number in 0..9 {
@@ -47,7 +47,7 @@ async fn case_n1_reports_recreated_stream_as_gap_unless_configured_to_continue()
 }
 
 #[tokio::test]
-async fn case_n2_recreates_deleted_consumer_at_stored_position() {
+async fn recreates_deleted_consumer_at_stored_position() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
     let source = client.source(&name, no_overrides());
@@ -69,7 +69,7 @@ async fn case_n2_recreates_deleted_consumer_at_stored_position() {
 }
 
 #[tokio::test]
-async fn case_n3_verifies_duplicates_reported_by_server() {
+async fn verifies_duplicates_reported_by_server() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
     let all = batch(numbered_messages(0..3));
@@ -104,7 +104,7 @@ async fn case_n3_verifies_duplicates_reported_by_server() {
 }
 
 #[tokio::test]
-async fn case_n4_intentional_resend_needs_new_id() {
+async fn intentional_resend_needs_new_id() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
     let mut sink = open_sink(&*client.sink(&format!("{name}.x"), no_overrides())).await;
@@ -119,7 +119,7 @@ async fn case_n4_intentional_resend_needs_new_id() {
 }
 
 #[tokio::test]
-async fn case_n5_consumer_is_durable_and_never_expires() {
+async fn consumer_is_durable_and_never_expires() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
     let _reader = NatsTestReader::open(&*client.source(&name, no_overrides()), None).await;
@@ -131,7 +131,7 @@ async fn case_n5_consumer_is_durable_and_never_expires() {
 }
 
 #[tokio::test]
-async fn case_n6_lost_acknowledgment_loses_no_messages() {
+async fn lost_acknowledgment_loses_no_messages() {
     let client = NatsTestClient::connect(NatsTestServer::shared()).await;
     let name = client.create_stream(stream::Config::default()).await;
     let source = client.source(&name, no_overrides());

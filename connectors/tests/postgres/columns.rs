@@ -292,7 +292,7 @@ async fn batch_has_same_result_as_writing_messages_individually() {
 }
 
 #[tokio::test]
-async fn case_sql7_converts_epoch_numbers_to_timestamps() {
+async fn converts_epoch_numbers_to_timestamps() {
     let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(

@@ -182,7 +182,7 @@ async fn truncates_target_only_if_it_has_single_source_table() {
 }
 
 #[tokio::test]
-async fn case_sql2_unique_value_can_move_between_rows_but_conflict_is_rejected() {
+async fn unique_value_can_move_between_rows_but_conflict_is_rejected() {
     let schema = create_schema();
     shared().psql(&format!(
         "CREATE TABLE {schema}.users (id bigint PRIMARY KEY, note text UNIQUE)"

@@ -83,7 +83,7 @@ async fn all_byte_values_round_trip_unchanged() {
 }
 
 #[tokio::test]
-async fn case_sql9_rejects_only_invalid_message() {
+async fn rejects_only_invalid_message() {
     let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({}))).await;

@@ -10,7 +10,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn case_q3_resumes_reading_recreated_queue() {
+async fn resumes_reading_recreated_queue() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     for kind in ["classic", "quorum"] {
@@ -34,7 +34,7 @@ async fn case_q3_resumes_reading_recreated_queue() {
 }
 
 #[tokio::test]
-async fn case_q6_enables_publisher_confirms_after_reconnect() {
+async fn enables_publisher_confirms_after_reconnect() {
     let server = RabbitMqTestBroker::shared().read().await;
     let queue = unique_name("confirmed");
     let proxy = SeverableTcpProxy::to(server.port()).await;
@@ -58,7 +58,7 @@ async fn case_q6_enables_publisher_confirms_after_reconnect() {
 
 /// Delivery tags restart with each connection.
 #[tokio::test]
-async fn case_rabbit1_stale_acknowledgment_does_not_affect_other_messages() {
+async fn stale_acknowledgment_does_not_affect_other_messages() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let queue = unique_name("late");

@@ -129,7 +129,7 @@ async fn messages_without_id_get_unique_ids() {
 }
 
 #[tokio::test]
-async fn case_q1_rejects_only_unroutable_message() {
+async fn rejects_only_unroutable_message() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let (exchange, queue) = (unique_name("exchange"), unique_name("orders"));
@@ -228,7 +228,7 @@ async fn full_queue_pauses_sink_and_preserves_order() {
 }
 
 #[tokio::test]
-async fn case_q2_check_reports_queue_findings() {
+async fn check_reports_queue_findings() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let [classic, quorum, safe, stream] = ["c", "q", "s", "t"].map(unique_name);

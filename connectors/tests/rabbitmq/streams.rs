@@ -11,7 +11,7 @@ use super::{
 };
 
 #[tokio::test]
-async fn case_q5_resumes_after_stored_offset() {
+async fn resumes_after_stored_offset() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let stream = unique_name("resume");
@@ -54,7 +54,7 @@ async fn start_new_begins_at_first_open() {
 }
 
 #[tokio::test]
-async fn case_q4_counts_and_reports_messages_lost_to_retention() {
+async fn counts_and_reports_messages_lost_to_retention() {
     let server = RabbitMqTestBroker::shared().read().await;
     let client = AmqpTestClient::connect(&server).await;
     let stream = unique_name("short");

@@ -11,7 +11,7 @@ use super::{RedisTestReader, batch, config, open_sink, text_batch, unique_key, w
 /// A client that abandons a blocking read before the server replies loses the entries in that
 /// reply.
 #[tokio::test]
-async fn case_r3_entry_added_during_blocking_read_arrives_promptly_and_once() {
+async fn entry_added_during_blocking_read_arrives_promptly_and_once() {
     for overrides in [
         json!({"timeout_ms": 1000}),
         json!({"timeout_ms": 1000, "group": "g"}),
@@ -32,7 +32,7 @@ async fn case_r3_entry_added_during_blocking_read_arrives_promptly_and_once() {
 
 /// Servers with built-in producer deduplication remember only 100 IDs for 100 seconds.
 #[tokio::test]
-async fn case_r5_detects_duplicate_after_many_other_messages() {
+async fn detects_duplicate_after_many_other_messages() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("r5"));
     let mut sink = open_sink(&config(server, &stream, &json!({}))).await;
     write(&mut *sink, &text_batch(&["first"])).await;
@@ -45,7 +45,7 @@ async fn case_r5_detects_duplicate_after_many_other_messages() {
 /// Server-side consumer state can roll back on a restart, so Hermod's own position is
 /// authoritative.
 #[tokio::test]
-async fn case_redis4_server_restart_causes_no_redelivery() {
+async fn server_restart_causes_no_redelivery() {
     let mut server = RedisTestServer::start_durable();
     xadd(&server, "orders", "1-0", "1");
     let config = config(&server, "orders", &json!({}));
@@ -58,7 +58,7 @@ async fn case_redis4_server_restart_causes_no_redelivery() {
 }
 
 #[tokio::test]
-async fn case_r6_reports_server_that_restarted_empty() {
+async fn reports_server_that_restarted_empty() {
     let mut server = RedisTestServer::start_with(&[("appendonly", "no")]);
     for n in 5..8 {
         xadd(&server, "orders", &format!("{n}-0"), "x");
@@ -87,7 +87,7 @@ async fn case_r6_reports_server_that_restarted_empty() {
 
 /// `COUNT` applies per stream, so reading three streams could return three times the limit.
 #[tokio::test]
-async fn case_r7_read_limit_applies_across_all_streams() {
+async fn read_limit_applies_across_all_streams() {
     let server = RedisTestServer::shared();
     let streams = [unique_key("r7"), unique_key("r7"), unique_key("r7")];
     for stream in &streams {

@@ -38,7 +38,7 @@ async fn redelivers_pending_entries_first_but_not_acknowledged_ones() {
 }
 
 #[tokio::test]
-async fn case_redis3_claims_entries_of_dead_consumer() {
+async fn claims_entries_of_dead_consumer() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("dead"));
     for n in 1..=3 {
         xadd(server, &stream, &format!("{n}-0"), &format!("{n}"));
@@ -88,7 +88,7 @@ async fn slow_sink_does_not_make_source_claim_its_own_entries() {
 }
 
 #[tokio::test]
-async fn case_redis1_reports_and_skips_trimmed_pending_entries() {
+async fn reports_and_skips_trimmed_pending_entries() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("trimmed"));
     for n in 1..=3 {
         xadd(server, &stream, &format!("{n}-0"), &format!("{n}"));
@@ -107,7 +107,7 @@ async fn case_redis1_reports_and_skips_trimmed_pending_entries() {
 }
 
 #[tokio::test]
-async fn case_r4_acknowledges_during_blocking_read() {
+async fn acknowledges_during_blocking_read() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("quiet"));
     xadd(server, &stream, "1-0", "1");
     let config = config(server, &stream, &json!({"group": "g"}));
@@ -122,7 +122,7 @@ async fn case_r4_acknowledges_during_blocking_read() {
 }
 
 #[tokio::test]
-async fn case_r1_reports_lost_group_and_restarts_from_beginning() {
+async fn reports_lost_group_and_restarts_from_beginning() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("lost"));
     xadd(server, &stream, "1-0", "1");
     let strict = config(server, &stream, &json!({"group": "g"}));

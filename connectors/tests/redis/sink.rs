@@ -286,7 +286,7 @@ async fn rejects_only_oversized_message_and_reports_both_sizes() {
 }
 
 #[tokio::test]
-async fn case_redis5_trims_stream_to_approximately_maxlen() {
+async fn trims_stream_to_approximately_maxlen() {
     let (server, stream) = (RedisTestServer::shared(), unique_key("short"));
     let mut sink = open_sink(&config(server, &stream, &json!({"maxlen": 100}))).await;
     let messages = (0..1000).map(|n| Message::new(format!("{n}"), "x"));

@@ -93,7 +93,7 @@ async fn discovers_streams_and_samples_newest_entries() {
 }
 
 #[tokio::test]
-async fn case_r2_check_reports_unsafe_server_settings() {
+async fn check_reports_unsafe_server_settings() {
     let server =
         RedisTestServer::start_with(&[("maxmemory-policy", "allkeys-lru"), ("appendonly", "no")]);
     server.cli(&["LPUSH", "list", "x"]);

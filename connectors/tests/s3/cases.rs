@@ -18,7 +18,7 @@ use super::{
 
 /// In other tools, one key with an empty path segment fails every listing.
 #[tokio::test]
-async fn case_malformed_key_is_reported_and_does_not_block_others() {
+async fn malformed_key_is_reported_and_does_not_block_others() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
     server.put(&bucket, "in/a.json", b"{\"a\":1}");
     server.put(&bucket, "in//b.json", b"{\"b\":1}");
@@ -32,7 +32,7 @@ async fn case_malformed_key_is_reported_and_does_not_block_others() {
 }
 
 #[tokio::test]
-async fn case_reads_objects_with_same_timestamp_as_one_already_read() {
+async fn reads_objects_with_same_timestamp_as_one_already_read() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
     let config = shared_config(&bucket, &json!({"poll_interval_ms": 5}));
     let mut reader = S3TestReader::open(&config, None).await;
@@ -48,7 +48,7 @@ async fn case_reads_objects_with_same_timestamp_as_one_already_read() {
 }
 
 #[tokio::test]
-async fn case_lower_key_is_read_unless_ordered_by_name() {
+async fn lower_key_is_read_unless_ordered_by_name() {
     for (order, expected) in [("time", ["5", "3"]), ("name", ["5", "7"])] {
         let (server, bucket) = (S3TestServer::shared(), create_bucket());
         let overrides = json!({"poll_interval_ms": 5, "order": order, "key_prefix": "p/"});
@@ -65,7 +65,7 @@ async fn case_lower_key_is_read_unless_ordered_by_name() {
 
 /// Other tools mixed the two versions or never read the second.
 #[tokio::test]
-async fn case_object_overwritten_mid_read_is_reread_from_start() {
+async fn object_overwritten_mid_read_is_reread_from_start() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
     // Larger than a single range request.
     let version = |name: &str, count: usize| -> String {
@@ -95,7 +95,7 @@ async fn case_object_overwritten_mid_read_is_reread_from_start() {
 }
 
 #[tokio::test]
-async fn case_two_alternating_schemas_produce_two_objects() {
+async fn two_alternating_schemas_produce_two_objects() {
     let bucket = create_bucket();
     let mut sink = open(&shared_config(&bucket, &json!({"format": "csv"}))).await;
     let message = |n: u64| {
@@ -119,7 +119,7 @@ async fn case_two_alternating_schemas_produce_two_objects() {
 /// Other tools wrote an object only when the next message arrived. The engine flushes at the age
 /// limit that the sink declares.
 #[tokio::test]
-async fn case_idle_stream_is_flushed_at_age_limit() {
+async fn idle_stream_is_flushed_at_age_limit() {
     let overrides = json!({"object_age_ms": 1234, "object_bytes": 5000});
     let factory = sink_factory(&shared_config("none", &overrides));
     assert_eq!(
@@ -129,7 +129,7 @@ async fn case_idle_stream_is_flushed_at_age_limit() {
 }
 
 #[tokio::test]
-async fn case_failed_upload_leaves_no_object() {
+async fn failed_upload_leaves_no_object() {
     let bucket = create_bucket();
     let proxy = Arc::new(SeverableTcpProxy::to(S3TestServer::shared().port()).await);
     let url = format!("http://127.0.0.1:{}", proxy.port());
@@ -163,7 +163,7 @@ async fn case_failed_upload_leaves_no_object() {
 }
 
 #[tokio::test]
-async fn case_file11_object_deleted_before_read_does_not_block_others() {
+async fn object_deleted_before_read_does_not_block_others() {
     let (server, bucket) = (S3TestServer::shared(), create_bucket());
     for n in 0..3 {
         server.put(&bucket, &format!("{n}"), format!("{n}\n").as_bytes());
@@ -230,7 +230,7 @@ async fn write_with_lost_response_is_not_duplicated() {
 
 /// Other tools stored positions even though the multipart upload was never completed.
 #[tokio::test]
-async fn case_file10_incomplete_multipart_upload_is_not_confirmed() {
+async fn incomplete_multipart_upload_is_not_confirmed() {
     let service = mock_store(|received, _| {
         let response = MockHttpAction::status(200).with_header("etag", "\"1\"");
         match &*received.method {

@@ -8,7 +8,7 @@ use super::{config, open, payloads, read, sqlite, sqlite_url};
 use crate::postgres::{batch, context};
 
 async fn sink(kind: &str, config: Value) -> Box<dyn Sink> {
-    let entry = hermod_connectors::sink(kind).expect("it is registered");
+    let entry = hermod_connectors::sink(kind).expect("the connector is registered");
     let factory = entry.configure(&config);
     let factory = factory.unwrap_or_else(|problems| panic!("{problems}"));
     let sink = factory.open(context(1)).await;

@@ -39,7 +39,7 @@ impl SinkFactory for HostedSinkFactory {
 }
 
 fn sink_factory(config: &Value) -> Arc<dyn SinkFactory> {
-    let entry = hermod_connectors::sink("sse").expect("it is registered");
+    let entry = hermod_connectors::sink("sse").expect("the connector is registered");
     let factory = entry.configure(config);
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }

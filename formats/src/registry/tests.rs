@@ -28,9 +28,9 @@ fn reads_schema_id_from_prefix_or_header() {
     }
 }
 
-/// W8: Protobuf message indexes are encoded as zigzag varints.
+/// Protobuf message indexes are encoded as zigzag varints.
 #[test]
-fn w8_protobuf_message_is_identified_by_its_index_path() {
+fn protobuf_message_is_identified_by_its_index_path() {
     let schema = protobuf_schema();
     for (path, written) in [
         (vec![0], &[0][..]),

@@ -37,10 +37,7 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for ConnectionExecutor
     }
 }
 
-#[allow(
-    clippy::disallowed_methods,
-    reason = "a test owns its tasks by their handles"
-)]
+#[allow(clippy::disallowed_methods, reason = "the test owns the task handles")]
 pub(crate) fn spawn<T: Send + 'static>(
     task: impl Future<Output = T> + Send + 'static,
 ) -> JoinHandle<T> {

@@ -1,5 +1,4 @@
-//! Preflight checks and discovery: what the broker supports, what it may lose, and which topics are
-//! active.
+//! The connection test, and discovery of the topics that are active.
 
 use std::{
     collections::{BTreeMap, VecDeque},

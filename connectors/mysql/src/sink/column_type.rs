@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn case_sql8_rejects_unbounded_key_with_reason() {
+    fn rejects_unbounded_key_with_reason() {
         let error = mapped_type(ColumnKind::Text, None, true, "text").unwrap_err();
         assert!(error.contains("`c`") && error.contains("768"), "{error}");
         assert_eq!(

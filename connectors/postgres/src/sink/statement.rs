@@ -239,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn case_sql2_upsert_conflicts_only_on_configured_key() {
+    fn upsert_conflicts_only_on_configured_key() {
         let sql = target(json!({"host": "h", "table": "s.t"})).merge_sql();
         assert!(
             sql.ends_with("ON CONFLICT (\"id\") DO UPDATE SET \"data\" = EXCLUDED.\"data\""),
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn case_sql4_upsert_of_key_only_columns_does_nothing_on_conflict() {
+    fn upsert_of_key_only_columns_does_nothing_on_conflict() {
         let target = target(json!({"host": "h", "table": "t", "columns": [
             {"source_field": "a", "target_column": "a", "is_primary_key": true},
             {"source_field": "b", "target_column": "b", "is_primary_key": true},

@@ -119,7 +119,10 @@ fn is_blank(text: &Text) -> bool {
     text.is_empty()
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "what serde calls")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde requires this signature"
+)]
 fn is_zero(number: &u64) -> bool {
     *number == 0
 }
@@ -245,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn case_pg3_commit_end_and_next_commit_are_distinct_positions() {
+    fn commit_end_and_next_commit_are_distinct_positions() {
         // One transaction ends at LSN 200, and the next one commits at LSN 200.
         let after_first = position_at(1, PgCdcOffset::Stream(Lsn(200), 0));
         let first_of_second = position_at(1, PgCdcOffset::Stream(Lsn(200), 1));
@@ -254,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn case_pg14_positions_of_different_slots_are_incomparable() {
+    fn positions_of_different_slots_are_incomparable() {
         let old = position_at(1, PgCdcOffset::Stream(Lsn(100), 0));
         let new = position_at(40, PgCdcOffset::Stream(Lsn(40), 0));
         assert!(!old.covers(&new) && !new.covers(&old));

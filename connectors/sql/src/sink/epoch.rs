@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_sql7_infers_epoch_unit_from_magnitude() {
+    fn infers_epoch_unit_from_magnitude() {
         for (number, time) in [
             ("0", "1970-01-01 00:00:00.000000+00"),
             ("-1", "1969-12-31 23:59:59.000000+00"),

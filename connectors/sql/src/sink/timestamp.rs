@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_sql6_converts_offsets_to_utc_and_keeps_other_text() {
+    fn converts_offsets_to_utc_and_keeps_other_text() {
         for (text, expected) in [
             ("2026-12-20T10:00:00.25Z", "2026-12-20 10:00:00.25"),
             ("2026-12-20T10:00:00", "2026-12-20 10:00:00"),

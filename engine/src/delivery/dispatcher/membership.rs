@@ -9,7 +9,7 @@ use crate::graph::SinkSet;
 enum SinkAttachment {
     /// The dispatcher feeds the sink.
     Joined,
-    /// The sink has just detached. Holds the work that did not fit into its queue.
+    /// The sink has just started to lag. Holds the work that did not fit into its queue.
     Detached(Box<SinkWork>),
     /// The sink reads the buffer on its own.
     Lagging,
@@ -27,7 +27,7 @@ struct MembershipState {
 }
 
 impl DispatcherMembership {
-    /// Starts at `claimed`. A sink whose cursor is behind that starts detached.
+    /// Starts at `claimed`. A sink whose cursor is behind that starts as lagging.
     pub(crate) fn new(cursors: &[u64], claimed: u64) -> Self {
         let attachment = |cursor: &u64| {
             if *cursor < claimed {
@@ -59,21 +59,21 @@ impl DispatcherMembership {
         joined
     }
 
-    /// Detaches a sink, keeping the work that did not fit into its queue.
+    /// Marks a sink as lagging, keeping the work that did not fit into its queue.
     pub(crate) fn detach(&self, sink: usize, work: SinkWork) {
         if let Some(attachment) = self.lock().sinks.get_mut(sink) {
             *attachment = SinkAttachment::Detached(Box::new(work));
         }
     }
 
-    /// Detaches a sink so that it reads the buffer on its own.
+    /// Marks a sink as lagging, so that it reads the buffer on its own.
     pub(crate) fn lag(&self, sink: usize) {
         if let Some(attachment) = self.lock().sinks.get_mut(sink) {
             *attachment = SinkAttachment::Lagging;
         }
     }
 
-    /// Takes the work that a sink detached with, if any.
+    /// Takes the work that a lagging sink left behind, if any.
     pub(crate) fn take_overflow(&self, sink: usize) -> Option<SinkWork> {
         let mut state = self.lock();
         let attachment = state.sinks.get_mut(sink)?;

@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn w14_match_within_window_yields_one_row_in_either_order() {
+    fn match_within_window_yields_one_row_in_either_order() {
         for order in [["orders", "payments"], ["payments", "orders"]] {
             let table = OperatorFixture::new("join", &config("outer"), &[]);
             let mut node = table.start(NOON);

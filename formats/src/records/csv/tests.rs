@@ -23,7 +23,7 @@ fn quoted(text: &str) -> (String, bool) {
 }
 
 #[test]
-fn case_file8_quoted_empty_field_differs_from_unquoted_empty_field() {
+fn quoted_empty_field_differs_from_unquoted_empty_field() {
     assert_eq!(
         split_fields("a,\"\",c\n"),
         [plain("a"), quoted(""), plain("c")]
@@ -34,7 +34,7 @@ fn case_file8_quoted_empty_field_differs_from_unquoted_empty_field() {
 }
 
 #[test]
-fn case_file9_crlf_ends_record_only_outside_quotes() {
+fn crlf_ends_record_only_outside_quotes() {
     let text = b"1,\"x\r\ny\",z\r\n2,b,c\r\n";
     let mut scanner = CsvScanner::new(b',');
     let first = scanner.end(text).unwrap();

@@ -70,7 +70,7 @@ impl ClusterScenario {
 }
 
 #[test]
-fn w12_aggregation_resumes_on_new_owner_with_remote_buffer() {
+fn aggregation_resumes_on_new_owner_with_remote_buffer() {
     let server = NatsTestServer::start();
     let events = json!({"url": server.url(), "subject": "hermod.buffer"});
     let events = json!({"id": "events", "type": "nats", "config": events});
@@ -88,7 +88,7 @@ fn w12_aggregation_resumes_on_new_owner_with_remote_buffer() {
 }
 
 #[test]
-fn w12_aggregation_resumes_on_new_owner_with_replayable_source() {
+fn aggregation_resumes_on_new_owner_with_replayable_source() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("orders.ndjson");
     let file =

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn case_r6_reports_ids_that_went_backward() {
+    fn reports_ids_that_went_backward() {
         let mut cursor = cursor("700-0", Some(9));
         let lost = cursor
             .detect_loss(Some(&stream_info(2, "3-0", 2, "0-0")))

@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn case_mysql7_column_changes_are_not_parsed() {
+    fn column_changes_are_not_parsed() {
         let text = "ALTER TABLE t CHANGE item_id taskable_id int, ADD kind int AFTER taskable_id";
         assert_eq!(
             BinlogStatement::parse(text.as_bytes()),
@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn case_mysql8_accepts_charset_introducers() {
+    fn accepts_charset_introducers() {
         let text = "ALTER TABLE t MODIFY a int COMMENT _UTF8MB4'it''s'";
         assert_eq!(
             BinlogStatement::parse(text.as_bytes()),
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn case_mysql9_ignores_set_statement_before_flush() {
+    fn ignores_set_statement_before_flush() {
         let text = "SET STATEMENT max_statement_time=60 FOR FLUSH TABLE";
         assert_eq!(
             BinlogStatement::parse(text.as_bytes()),
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn case_mysql10_accepts_alter_database_without_name() {
+    fn accepts_alter_database_without_name() {
         let text = "ALTER DATABASE CHARACTER SET utf8mb4";
         assert_eq!(
             BinlogStatement::parse(text.as_bytes()),

@@ -108,7 +108,7 @@ async fn read_with_reconnects(
 }
 
 #[tokio::test]
-async fn case_mysql5_interrupted_transaction_resumes_after_last_row() {
+async fn interrupted_transaction_resumes_after_last_row() {
     let server = MariaDb::shared();
     let db = create_database(server);
     server.sql(&format!(
@@ -122,7 +122,7 @@ async fn case_mysql5_interrupted_transaction_resumes_after_last_row() {
 }
 
 #[tokio::test]
-async fn case_mysql6_mid_transaction_position_is_start_offset_plus_row_count() {
+async fn mid_transaction_position_is_start_offset_plus_row_count() {
     let server = MariaDb::shared();
     let db = create_database(server);
     server.sql(&format!(
@@ -149,7 +149,7 @@ async fn case_mysql6_mid_transaction_position_is_start_offset_plus_row_count() {
 }
 
 #[tokio::test]
-async fn case_mysql7_ddl_applies_to_subsequent_rows() {
+async fn ddl_applies_to_subsequent_rows() {
     let server = MariaDb::shared();
     let db = create_database(server);
     server.sql(&format!(
@@ -175,7 +175,7 @@ async fn case_mysql7_ddl_applies_to_subsequent_rows() {
 }
 
 #[tokio::test]
-async fn case_mysql12_columns_omitted_from_row_image_are_unchanged_not_null() {
+async fn columns_omitted_from_row_image_are_unchanged_not_null() {
     let server = MariaDb::shared();
     let db = create_database(server);
     server.sql(&format!(
@@ -192,7 +192,7 @@ async fn case_mysql12_columns_omitted_from_row_image_are_unchanged_not_null() {
 }
 
 #[tokio::test]
-async fn case_mysql13_compressed_events_yield_all_rows() {
+async fn compressed_events_yield_all_rows() {
     let server = MariaDb::start_with(&[
         ("log-bin-compress", "ON"),
         ("log-bin-compress-min-len", "10"),

@@ -152,7 +152,7 @@ async fn discovery_lists_tables_with_columns_and_sampling_has_no_side_effects() 
 }
 
 #[tokio::test]
-async fn case_mysql4_purged_binlog_is_reported_as_gap_with_missing_range() {
+async fn purged_binlog_is_reported_as_gap_with_missing_range() {
     let server = MariaDb::start_with(&[]);
     server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let factory = factory(&server, "test", &json!({"snapshot": "log"}));

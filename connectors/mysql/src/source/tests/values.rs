@@ -238,7 +238,7 @@ async fn keys_are_strings_or_arrays_and_column_names_are_escaped() {
 }
 
 #[tokio::test]
-async fn case_mysql1_zero_dates_are_values_not_null() {
+async fn zero_dates_are_values_not_null() {
     let server = MariaDb::lenient();
     let db = create_database(server);
     server.sql(&format!(
@@ -252,7 +252,7 @@ async fn case_mysql1_zero_dates_are_values_not_null() {
 }
 
 #[tokio::test]
-async fn case_mysql2_unsigned_integers_keep_high_bit_in_rows_and_keys() {
+async fn unsigned_integers_keep_high_bit_in_rows_and_keys() {
     let server = MariaDb::lenient();
     let db = create_database(server);
     server.sql(&format!(
@@ -268,7 +268,7 @@ async fn case_mysql2_unsigned_integers_keep_high_bit_in_rows_and_keys() {
 }
 
 #[tokio::test]
-async fn case_mysql3_timestamps_are_utc_regardless_of_server_time_zone() {
+async fn timestamps_are_utc_regardless_of_server_time_zone() {
     let server = MariaDb::lenient();
     let db = create_database(server);
     assert_eq!(server.sql("SELECT @@GLOBAL.time_zone"), "+08:00");

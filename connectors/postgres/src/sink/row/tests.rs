@@ -74,7 +74,7 @@ fn escapes_row_and_column_delimiters() {
 }
 
 #[test]
-fn case_sql10_invalid_json_is_rejected_before_sending() {
+fn invalid_json_is_rejected_before_sending() {
     for bad in ["{\"a\": \"\u{1}\"}", "{", "", "{} {}", "\u{feff}{}"] {
         let (text, rejection) = encode(
             &unmapped(PgInputEncoding::Json),
@@ -160,7 +160,7 @@ fn distinguishes_missing_field_from_null() {
 }
 
 #[test]
-fn case_sql7_number_in_time_column_is_unix_timestamp() {
+fn number_in_time_column_is_unix_timestamp() {
     let mut target = mapped();
     target.columns[1].kind = PgInputEncoding::Time;
     let messages = [

@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn case_pg9_full_identity_takes_key_from_catalog() {
+    fn full_identity_takes_key_from_catalog() {
         assert_eq!(table(b'f', [true, true], &catalog_columns()).key, [0]);
         // Without a primary key the table has no key, even though every column is flagged.
         assert!(table(b'f', [true, true], &[]).key.is_empty());

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn case_pg20_schema_change_invalidates_chunk() {
+    fn schema_change_invalidates_chunk() {
         let mut tracker = PgWatermarkTracker::new("run".to_owned());
         tracker.expect(7, 1);
         send_watermark(&mut tracker, PgWatermarkKind::Low);

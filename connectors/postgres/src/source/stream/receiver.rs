@@ -185,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_pg22_reports_received_and_durable_lsn_separately() {
+    fn reports_received_and_durable_lsn_separately() {
         let progress = ReplicationProgress::starting_at(Lsn(100));
         progress.advance_received(Lsn(900));
         let status = status_update(&progress, false);

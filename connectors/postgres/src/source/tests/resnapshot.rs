@@ -22,7 +22,7 @@ fn table_oid(fixture: &CdcFixture<'_>) -> u32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg19_resnapshot_replaces_existing_rows() {
+async fn resnapshot_replaces_existing_rows() {
     let mut fixture = CdcFixture::new(
         shared(),
         &["t"],

@@ -5,7 +5,7 @@ use hermod_sdk::{Dataset, FindingSeverity};
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg18_reports_each_partition_without_replica_identity_with_fix() {
+async fn reports_each_partition_without_replica_identity_with_fix() {
     let fixture = CdcFixture::new(
         shared(),
         &["t", "bare"],

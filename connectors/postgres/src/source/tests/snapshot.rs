@@ -61,7 +61,7 @@ async fn snapshot_progress_is_reported_until_it_ends() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg21_snapshot_rows_use_snapshot_lsn_and_have_no_event_time() {
+async fn snapshot_rows_use_snapshot_lsn_and_have_no_event_time() {
     let fixture = CdcFixture::new(
         shared(),
         &["t"],
@@ -80,7 +80,7 @@ async fn case_pg21_snapshot_rows_use_snapshot_lsn_and_have_no_event_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg4_resumes_from_slot_without_stored_position() {
+async fn resumes_from_slot_without_stored_position() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     let mut source = fixture.open_without_snapshot().await;
     fixture.run("INSERT INTO t VALUES (1)");
@@ -95,7 +95,7 @@ async fn case_pg4_resumes_from_slot_without_stored_position() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg16_partition_changes_use_root_table_name() {
+async fn partition_changes_use_root_table_name() {
     let fixture = CdcFixture::new(
         shared(),
         &["t"],

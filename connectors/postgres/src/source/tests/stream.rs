@@ -5,7 +5,7 @@ use hermod_sdk::TableEvent;
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg1_rows_sharing_an_lsn_survive_restart_at_any_row() {
+async fn rows_sharing_an_lsn_survive_restart_at_any_row() {
     let mut fixture = CdcFixture::new(
         shared(),
         &["t"],
@@ -35,7 +35,7 @@ async fn case_pg1_rows_sharing_an_lsn_survive_restart_at_any_row() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg6_unchanged_toast_value_is_omitted_and_flagged() {
+async fn unchanged_toast_value_is_omitted_and_flagged() {
     let mut fixture = CdcFixture::new(
         shared(),
         &["t"],
@@ -58,7 +58,7 @@ async fn case_pg6_unchanged_toast_value_is_omitted_and_flagged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg5_full_identity_supplies_toast_value_from_old_row() {
+async fn full_identity_supplies_toast_value_from_old_row() {
     let mut fixture = CdcFixture::new(
         shared(),
         &["t"],
@@ -78,7 +78,7 @@ async fn case_pg5_full_identity_supplies_toast_value_from_old_row() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg24_key_change_becomes_delete_then_create() {
+async fn key_change_becomes_delete_then_create() {
     let mut fixture = CdcFixture::new(
         shared(),
         &["t", "pair"],
@@ -111,7 +111,7 @@ async fn case_pg24_key_change_becomes_delete_then_create() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg25_overlapping_transactions_arrive_in_commit_order() {
+async fn overlapping_transactions_arrive_in_commit_order() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     let mut source = fixture.open_without_snapshot().await;
     // This transaction writes its row first, but commits only after it sees the other one's row.
@@ -135,7 +135,7 @@ async fn case_pg25_overlapping_transactions_arrive_in_commit_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg23_confirms_commit_end_lsn_and_nothing_unstored() {
+async fn confirms_commit_end_lsn_and_nothing_unstored() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     let mut source = fixture.open_without_snapshot().await;
     fixture.run("INSERT INTO t VALUES (1)");
@@ -153,7 +153,7 @@ async fn case_pg23_confirms_commit_end_lsn_and_nothing_unstored() {
 
 /// PG10, PG11, PG13: the captured table is idle while other tables are busy.
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg10_slot_advances_with_writes_to_other_tables() {
+async fn slot_advances_with_writes_to_other_tables() {
     let mut fixture = CdcFixture::new(
         shared(),
         &["t"],

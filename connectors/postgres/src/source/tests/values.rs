@@ -19,7 +19,7 @@ const ROWS: &str = "(1, 'NaN', 12.50, 'Infinity', 0.1, 9223372036854775807, true
     E'{\"line\\nbreak\"}', NULL, NULL, NULL, '', NULL, DEFAULT, NULL, NULL)";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_pg12_snapshot_and_stream_encode_every_value_identically_and_exactly() {
+async fn snapshot_and_stream_encode_every_value_identically_and_exactly() {
     let mut fixture = CdcFixture::new(shared(), &["t"], "");
     fixture.run(&format!(
         "CREATE TYPE mood AS ENUM ('sad', 'happy'); CREATE DOMAIN amount AS numeric(10,1); CREATE TABLE t ({COLUMNS}); \

@@ -29,7 +29,7 @@ fn headers(value: &'static str) -> HeaderMap {
 }
 
 #[test]
-fn case_http6_maps_statuses_to_error_kinds() {
+fn maps_statuses_to_error_kinds() {
     let kinds = [
         (200, None),
         (204, None),
@@ -108,7 +108,7 @@ fn honors_retry_delay_in_response_body() {
 }
 
 #[test]
-fn case_es1_case_es2_reads_result_of_each_item() {
+fn case_es2_reads_result_of_each_item() {
     let body = r#"{"errors": true, "items": [
         {"index": {"status": 201}}, {"index": {"status": 429}}, {"status": 503},
         {"create": {"status": 400, "error": {"reason": "no such field"}}}, {"odd": 1}]}"#;

@@ -87,7 +87,7 @@ fn accepts_valid_signature_in_either_header_and_rejects_others() {
 }
 
 #[test]
-fn case_http3_non_utf8_body_is_verified_over_raw_bytes() {
+fn non_utf8_body_is_verified_over_raw_bytes() {
     let source = open(&json!({"path": "orders", "secret": "hunter2"}));
     let body: &[u8] = &[0xff, 0xfe, 0x00, b'\n', 0x80];
     let hex = sign(body);
@@ -124,7 +124,7 @@ fn signature_stays_valid_when_proxy_compresses_body() {
 }
 
 #[test]
-fn case_http4_multipart_body_is_verified_like_any_other() {
+fn multipart_body_is_verified_like_any_other() {
     let source = open(&json!({"path": "orders", "secret": "hunter2"}));
     let body = b"--b\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\nx\r\n--b--\r\n";
     let hex = sign(b"");

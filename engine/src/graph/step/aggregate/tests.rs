@@ -95,7 +95,7 @@ fn late_message_goes_to_connected_late_branch() {
 }
 
 #[test]
-fn w10_event_with_future_timestamp_does_not_make_others_late() {
+fn event_with_future_timestamp_does_not_make_others_late() {
     let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
     let mut step = fixture.start(NOON);
     step.process(order(0, 86_400, "DE", "1")).unwrap();
@@ -111,7 +111,7 @@ fn w10_event_with_future_timestamp_does_not_make_others_late() {
 }
 
 #[test]
-fn w11_last_window_is_emitted_when_input_is_idle() {
+fn last_window_is_emitted_when_input_is_idle() {
     let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
     let mut step = fixture.start(NOON);
     step.process(order(1, 5, "DE", "1")).unwrap();

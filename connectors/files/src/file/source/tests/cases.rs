@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn case_file1_copytruncate_causes_no_duplicates_or_loss() {
+fn copytruncate_causes_no_duplicates_or_loss() {
     for restart in [false, true] {
         for pattern in [None, Some("app.log*".to_owned())] {
             let mut fixture = FileReaderFixture::new(|config| config.pattern = pattern.clone());
@@ -24,7 +24,7 @@ fn case_file1_copytruncate_causes_no_duplicates_or_loss() {
 }
 
 #[test]
-fn case_file1_lines_unread_at_truncation_are_read_from_copy() {
+fn lines_unread_at_truncation_are_read_from_copy() {
     for restart in [false, true] {
         let mut fixture = FileReaderFixture::new(|_| {});
         fixture.append("app.log", "1\n2\n3\n");
@@ -46,7 +46,7 @@ fn case_file1_lines_unread_at_truncation_are_read_from_copy() {
 }
 
 #[test]
-fn case_file2_truncated_file_that_regrew_past_offset_is_read_from_start() {
+fn truncated_file_that_regrew_past_offset_is_read_from_start() {
     for restart in [false, true] {
         let mut fixture = FileReaderFixture::new(|_| {});
         let old = "an old line\n".repeat(100);
@@ -62,7 +62,7 @@ fn case_file2_truncated_file_that_regrew_past_offset_is_read_from_start() {
 }
 
 #[test]
-fn case_file2_truncation_is_detected_when_bytes_before_offset_match() {
+fn truncation_is_detected_when_bytes_before_offset_match() {
     for restart in [false, true] {
         let mut fixture = FileReaderFixture::new(|_| {});
         let tail = "x".repeat(100);
@@ -77,7 +77,7 @@ fn case_file2_truncation_is_detected_when_bytes_before_offset_match() {
 }
 
 #[test]
-fn case_file3_new_file_with_reused_inode_is_read_from_start() {
+fn new_file_with_reused_inode_is_read_from_start() {
     let mut fixture = FileReaderFixture::new(|_| {});
     let old = "an old line\n".repeat(100);
     fixture.append("app.log", old);
@@ -101,7 +101,7 @@ fn case_file3_new_file_with_reused_inode_is_read_from_start() {
 }
 
 #[test]
-fn case_file4_file_shorter_than_offset_is_read_from_start() {
+fn file_shorter_than_offset_is_read_from_start() {
     for restart in [false, true] {
         let mut fixture = FileReaderFixture::new(|_| {});
         fixture.append("app.log", "1\n2\n3\n");
@@ -126,7 +126,7 @@ fn partial_line_is_delivered_after_truncation() {
 }
 
 #[test]
-fn case_file5_case_file6_strips_bom_before_quoted_field() {
+fn case_file6_strips_bom_before_quoted_field() {
     let text = "\u{feff}\"na,me\",\"b\"\n\"x,\ny\",2\n";
     for format in [RecordFormat::Csv, RecordFormat::Raw] {
         let mut fixture = FileReaderFixture::new(|config| config.format = format);
@@ -140,7 +140,7 @@ fn case_file5_case_file6_strips_bom_before_quoted_field() {
 }
 
 #[test]
-fn case_file5_strips_bom_before_quoted_field_without_header() {
+fn strips_bom_before_quoted_field_without_header() {
     let mut fixture = FileReaderFixture::new(|config| {
         config.format = RecordFormat::Csv;
         config.has_header = false;
@@ -150,7 +150,7 @@ fn case_file5_strips_bom_before_quoted_field_without_header() {
 }
 
 #[test]
-fn case_file7_strips_bom_that_arrives_byte_by_byte() {
+fn strips_bom_that_arrives_byte_by_byte() {
     let mut fixture = FileReaderFixture::new(|config| config.format = RecordFormat::Csv);
     for byte in "\u{feff}a,b\n".bytes() {
         fixture.append("app.log", [byte]);
@@ -168,7 +168,7 @@ fn case_file7_strips_bom_that_arrives_byte_by_byte() {
 }
 
 #[test]
-fn case_file8_quoted_empty_field_is_string_and_unquoted_follows_null_if_empty() {
+fn quoted_empty_field_is_string_and_unquoted_follows_null_if_empty() {
     for (null_if_empty, middle) in [(false, "\"\""), (true, "null")] {
         let mut fixture = FileReaderFixture::new(|config| {
             config.format = RecordFormat::Csv;
@@ -182,7 +182,7 @@ fn case_file8_quoted_empty_field_is_string_and_unquoted_follows_null_if_empty() 
 }
 
 #[test]
-fn case_file9_crlf_ends_records_but_is_preserved_inside_quotes() {
+fn crlf_ends_records_but_is_preserved_inside_quotes() {
     let mut fixture = FileReaderFixture::new(|config| config.format = RecordFormat::Csv);
     fixture.append("app.log", "a,b,c\r\n1,\"x\r\ny\",3\r\n4,\"5\",6\r\n");
     assert_eq!(

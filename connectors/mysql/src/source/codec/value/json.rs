@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn case_mysql11_skips_gaps_between_keys_and_values() {
+    fn skips_gaps_between_keys_and_values() {
         // {"k": "v"} after an in-place update of a longer document, leaving three bytes between key
         // and value.
         let document = [

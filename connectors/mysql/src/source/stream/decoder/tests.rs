@@ -256,7 +256,7 @@ fn cached_table_map_does_not_retain_event_buffer() {
 }
 
 #[tokio::test]
-async fn case_mysql14_events_that_may_change_rows_are_never_skipped() {
+async fn events_that_may_change_rows_are_never_skipped() {
     // Partial JSON updates, pre-GA MySQL 5.1 row events, and an unknown event type.
     for kind in [39, 20, 99] {
         let mut offset = 4;
