@@ -416,9 +416,10 @@ impl Source for PostgresCdcSource {
                 .push(SourceGauge::new("left_bytes", left as f64));
         }
         let (guard_status, snapshot_error) = (self.guard.borrow(), self.snapshot_error.borrow());
-        let own = self
-            .warning
+        let slot_warning = self.progress.slot_warning.borrow();
+        let own = slot_warning
             .iter()
+            .chain(&self.warning)
             .chain(&*snapshot_error)
             .map(String::as_str);
         let warnings: Vec<_> = own.chain(guard_status.warnings()).collect();

@@ -14,10 +14,19 @@ pub(crate) fn gap(message: impl Into<String>) -> ConnectorError {
     ConnectorError::gap(message).with_remedy(GAP_REMEDY)
 }
 
+/// Creates the fatal error for changes that another client may have consumed.
+pub(crate) fn shared_slot_gap(message: String) -> ConnectorError {
+    ConnectorError::gap(message).with_remedy(format!(
+        "each workflow needs its own slot: if another workflow or client uses this one, change or \
+         remove `slot_name`; then {GAP_REMEDY}"
+    ))
+}
+
 /// Extends the remedy of a gap that is detected only while streaming. The source resynchronizes
 /// only when it cannot start, so the slot must be dropped or the same gap would recur.
 pub(crate) fn with_drop_slot_hint(error: ConnectorError, slot: &str) -> ConnectorError {
-    if !error.is_gap() {
+    // A gap with its own remedy keeps it: a shared slot must not be dropped.
+    if !error.is_gap() || error.remedy().is_some_and(|remedy| remedy != GAP_REMEDY) {
         return error;
     }
     let drop = format!("SELECT pg_drop_replication_slot({})", literal(slot));

@@ -16,6 +16,8 @@ pub(crate) struct ReplicationProgress {
     stopping: AtomicU64,
     /// Progress of the initial snapshot while it runs.
     pub(crate) snapshot: SnapshotProgressChannel,
+    /// Set while the source waits for another session to release the slot.
+    pub(crate) slot_warning: watch::Sender<Option<String>>,
     pub(crate) changed: Notify,
 }
 

@@ -3,8 +3,9 @@
 use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::{
+    catalog::PgCatalog,
     client::connection::{LONG_READ_TIMEOUT, PgTextRow, PgWireConnection, READ_TIMEOUT},
-    error::gap,
+    error::{gap, shared_slot_gap},
     position::{PostgresCdcPosition, lsn::Lsn},
 };
 use crate::quote::{literal, name};
@@ -75,8 +76,25 @@ pub(crate) async fn find(
     Ok(rows.into_iter().next().and_then(parse_slot))
 }
 
+/// Like [`find`], but in a catalog session.
+pub(crate) async fn find_in(
+    catalog: &mut PgCatalog,
+    slot: &str,
+) -> Result<Option<ReplicationSlot>, ConnectorError> {
+    let rows = catalog.query(&lookup_query(slot)).await?;
+    Ok(rows.into_iter().next().and_then(parse_slot))
+}
+
+/// Describes a slot that another session holds.
+pub(crate) fn in_use(slot: &str, pid: u32) -> String {
+    format!(
+        "the slot `{slot}` is in use by PID {pid}; each workflow needs its own slot: if that \
+         session belongs to another workflow or client, change or remove `slot_name`"
+    )
+}
+
 /// Returns the query that looks up a slot.
-pub(crate) fn lookup_query(slot: &str) -> String {
+fn lookup_query(slot: &str) -> String {
     // Go through JSON, because the view's columns differ between versions.
     format!(
         "SELECT s->>'plugin', s->>'database', s->>'active_pid', s->>'confirmed_flush_lsn', s->>'wal_status', \
@@ -88,7 +106,7 @@ pub(crate) fn lookup_query(slot: &str) -> String {
 }
 
 /// Parses a row returned by [`lookup_query`].
-pub(crate) fn parse_slot(row: PgTextRow) -> Option<ReplicationSlot> {
+fn parse_slot(row: PgTextRow) -> Option<ReplicationSlot> {
     let [
         plugin,
         database,
@@ -207,13 +225,7 @@ pub(crate) fn check(
             server.end
         )));
     }
-    if slot.confirmed > from {
-        return Err(gap(format!(
-            "the slot `{name}` was advanced by another client or recreated: changes between \
-             `{from}` and `{}` are missing",
-            slot.confirmed
-        )));
-    }
+    check_not_advanced(slot, name, from)?;
     if server.end < from {
         return Err(gap(format!(
             "the server's WAL ends at `{}`, before the captured position `{from}`: the server \
@@ -230,6 +242,24 @@ pub(crate) fn check(
         )));
     }
     Ok(())
+}
+
+/// Checks that no other client has consumed changes after `from`.
+pub(crate) fn check_not_advanced(
+    slot: &ReplicationSlot,
+    name: &str,
+    from: Lsn,
+) -> Result<(), ConnectorError> {
+    if slot.confirmed <= from {
+        return Ok(());
+    }
+    let holder = slot.active_pid.map(|pid| format!(" (in use by PID {pid})"));
+    Err(shared_slot_gap(format!(
+        "the slot `{name}`{} was advanced by another client or recreated: changes between \
+         `{from}` and `{}` are missing",
+        holder.unwrap_or_default(),
+        slot.confirmed
+    )))
 }
 
 /// Checks that a promoted server has everything that was read from its predecessor.

@@ -9,6 +9,7 @@ mod login;
 mod replica_identity;
 mod resnapshot;
 mod setup;
+mod shared_slot;
 mod snapshot;
 mod stream;
 mod values;

@@ -2,8 +2,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind};
-use tokio::{task::JoinSet, time::sleep};
+use hermod_sdk::{ConnectorError, ErrorKind, Text};
+use tokio::{
+    task::JoinSet,
+    time::{Instant, sleep},
+};
 
 use super::{decoder::PgoutputDecoder, receiver};
 use crate::{
@@ -17,7 +20,7 @@ use crate::{
         position::{PostgresCdcPosition, PostgresSlot, PostgresSnapshotState, lsn::Lsn},
         progress::{ReplicationProgress, SnapshotProgressChannel},
         queue::queue,
-        slot::{self, PgSystemInfo},
+        slot::{self, PgSystemInfo, ReplicationSlot},
         snapshot::{
             incremental::{self, ResnapshotChannels},
             initial::{self, InitialSnapshotPlan},
@@ -28,8 +31,9 @@ use crate::{
 /// Capacity of the queue in front of the decoder, in chunks of 256 KiB and in bytes.
 const QUEUE_CHUNKS: usize = 8;
 const QUEUE_BYTES: u32 = 4 << 20;
-/// Number of attempts to acquire a slot that another session is using, and the delay between them.
-const ACQUIRE_ATTEMPTS: u32 = 50;
+/// How long another session may hold the slot before this is reported, and the delay between
+/// checks. After a restart or failover, the previous connection may linger briefly.
+const RELEASE_GRACE: Duration = Duration::from_secs(5);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The resolved settings of a CDC session.
@@ -77,8 +81,8 @@ impl PgReplicationTask {
             return Err(ConnectorError::new(ErrorKind::Auth, message));
         }
         let mut server = slot::identify(&mut connection).await?;
-        let existing = slot::find(&mut connection, &self.slot).await?;
         if let Some(mut position) = position {
+            let existing = slot::find(&mut connection, &self.slot).await?;
             if server.system == *position.slot.system && server.timeline != position.timeline() {
                 server.fork_lsn =
                     slot::find_fork_lsn(&mut connection, &server, position.timeline()).await?;
@@ -96,6 +100,7 @@ impl PgReplicationTask {
         }
         // Without a stored position, start from the slot's confirmed LSN, never from the end of the
         // WAL.
+        let existing = self.find_released(&mut connection).await?;
         let (position, snapshot) = if let Some(existing) = existing {
             if existing.plugin != "pgoutput" || existing.database != server.database {
                 let message = format!(
@@ -120,6 +125,26 @@ impl PgReplicationTask {
             database: server.database,
             snapshot,
         })
+    }
+
+    /// Looks up the slot once no session holds it. The confirmed LSN of an active slot may still
+    /// advance, so it cannot serve as a starting point.
+    async fn find_released(
+        &self,
+        connection: &mut PgWireConnection,
+    ) -> Result<Option<ReplicationSlot>, ConnectorError> {
+        let started_at = Instant::now();
+        loop {
+            let found = slot::find(connection, &self.slot).await?;
+            let Some(pid) = found.as_ref().and_then(|found| found.active_pid) else {
+                return Ok(found);
+            };
+            if started_at.elapsed() >= RELEASE_GRACE {
+                let message = slot::in_use(&self.slot, pid);
+                return Err(ConnectorError::new(ErrorKind::Unavailable, message));
+            }
+            sleep(RETRY_DELAY).await;
+        }
     }
 
     fn initial_position(&self, server: &PgSystemInfo, since: Lsn) -> PostgresCdcPosition {
@@ -150,7 +175,7 @@ impl PgReplicationTask {
         requests: ResnapshotChannels,
     ) {
         match self
-            .snapshot_and_start(acquired, &mut output, &progress.snapshot)
+            .snapshot_and_start(acquired, &mut output, &progress)
             .await
         {
             Ok((connection, catalog)) => {
@@ -185,17 +210,18 @@ impl PgReplicationTask {
         &self,
         acquired: AcquiredSlot,
         output: &mut PgCdcOutput,
-        copying: &SnapshotProgressChannel,
+        progress: &ReplicationProgress,
     ) -> Result<(PgWireConnection, PgCatalog), CdcStopReason> {
         let mut connection = acquired.connection;
         let mut catalog = PgCatalog::new(self.endpoint.clone(), acquired.database.into());
         if acquired.position.copy.is_some() {
             let snapshot = acquired.snapshot;
-            self.take_snapshot(snapshot, &mut catalog, (output, copying))
+            self.take_snapshot(snapshot, &mut catalog, (output, &progress.snapshot))
                 .await?;
         }
         let from = output.base().lsn;
-        self.start_streaming(&mut connection, from).await?;
+        self.start_streaming(&mut connection, from, progress)
+            .await?;
         Ok((connection, catalog))
     }
 
@@ -231,33 +257,63 @@ impl PgReplicationTask {
         initial::run(&plan, catalog, output).await
     }
 
-    /// Starts streaming. Waits for a previous consumer of the slot whose disconnect the server has
-    /// not noticed yet.
+    /// Starts streaming once no other session holds the slot, unless the slot has advanced past
+    /// `from`.
     async fn start_streaming(
         &self,
         connection: &mut PgWireConnection,
         from: Lsn,
-    ) -> Result<(), ConnectorError> {
+        progress: &ReplicationProgress,
+    ) -> Result<(), CdcStopReason> {
         let command = format!(
             "START_REPLICATION SLOT {} LOGICAL {from} (proto_version '1', publication_names {}, messages 'true')",
             name(&self.slot),
             literal(&name(&self.publication))
         );
-        for _ in 0..ACQUIRE_ATTEMPTS {
-            match connection.start_stream(&command).await {
-                Err(error) if error.code() == Some("55006") => {
-                    // Consume the rest of the failed command before retrying.
-                    connection.wait_until_ready().await?;
-                    sleep(RETRY_DELAY).await;
+        let mut catalog = PgCatalog::new(self.endpoint.clone(), Text::new());
+        let (started_at, mut holder) = (Instant::now(), None);
+        loop {
+            let is_acquired = holder.is_none() && try_start_stream(connection, &command).await?;
+            // I2: the server silently starts at the slot's confirmed LSN if that is later than
+            // `from`. Only a check made while this session holds the slot is conclusive.
+            let found = slot::find_in(&mut catalog, &self.slot).await?;
+            let mut found = found.ok_or_else(receiver::stream_ended)?;
+            // Do not report this session as the one that holds the slot.
+            found.active_pid = found.active_pid.filter(|_| !is_acquired);
+            slot::check_not_advanced(&found, &self.slot, from)?;
+            if is_acquired {
+                progress.slot_warning.send_replace(None);
+                return Ok(());
+            }
+            holder = found.active_pid;
+            if let Some(pid) = holder.filter(|_| started_at.elapsed() >= RELEASE_GRACE) {
+                let warning = slot::in_use(&self.slot, pid);
+                let previous = progress.slot_warning.send_replace(Some(warning.clone()));
+                if previous.as_ref() != Some(&warning) {
+                    tracing::warn!(slot = self.slot, pid, "{warning}");
                 }
-                started => return Ok(started?),
+            }
+            sleep(RETRY_DELAY).await;
+            if progress.is_stopping() {
+                return Err(CdcStopReason::OutputClosed);
             }
         }
-        let message = format!(
-            "the slot `{}` is in use by another session; check that no other workflow or client is reading it",
-            self.slot
-        );
-        Err(ConnectorError::new(ErrorKind::Unavailable, message))
+    }
+}
+
+/// Runs `START_REPLICATION`. Returns false if another session holds the slot.
+async fn try_start_stream(
+    connection: &mut PgWireConnection,
+    command: &str,
+) -> Result<bool, ConnectorError> {
+    match connection.start_stream(command).await {
+        Ok(()) => Ok(true),
+        Err(error) if error.code() == Some("55006") => {
+            // Consume the rest of the failed command, so that it can be retried.
+            connection.wait_until_ready().await?;
+            Ok(false)
+        }
+        Err(error) => Err(error.into()),
     }
 }
 

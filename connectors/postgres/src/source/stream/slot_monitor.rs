@@ -7,12 +7,7 @@ use tokio::{sync::watch::Sender, time::sleep};
 
 use crate::{
     quote::literal,
-    source::{
-        catalog::PgCatalog,
-        progress::ReplicationProgress,
-        slot::{self, ReplicationSlot},
-        snapshot::window::PREFIX,
-    },
+    source::{catalog::PgCatalog, progress::ReplicationProgress, slot, snapshot::window::PREFIX},
 };
 
 /// Check interval when heartbeats are disabled.
@@ -74,7 +69,7 @@ impl SlotMonitor {
             let heartbeat = format!("SELECT pg_logical_emit_message(true, '{PREFIX}', 'beat')");
             self.catalog.query(&heartbeat).await?;
         }
-        let Some(found) = self.find().await? else {
+        let Some(found) = slot::find_in(&mut self.catalog, &self.slot).await? else {
             return Ok(true);
         };
         self.retained.send_replace(RetainedWal {
@@ -103,11 +98,6 @@ impl SlotMonitor {
         self.drop_slot().await.map(|()| false)
     }
 
-    async fn find(&mut self) -> Result<Option<ReplicationSlot>, ConnectorError> {
-        let rows = self.catalog.query(&slot::lookup_query(&self.slot)).await?;
-        Ok(rows.into_iter().next().and_then(slot::parse_slot))
-    }
-
     /// Drops the source's own slot, terminating its WAL sender if that does not exit by itself.
     async fn drop_slot(&mut self) -> Result<(), ConnectorError> {
         if remove(&mut self.catalog, &self.slot).await.is_ok() {
@@ -126,21 +116,25 @@ impl SlotMonitor {
 /// Drops a slot if it exists. An active slot is left alone, because another node may have taken it
 /// over.
 pub(crate) async fn remove(catalog: &mut PgCatalog, slot: &str) -> Result<(), ConnectorError> {
-    let slot = literal(slot);
+    let (quoted, mut holder) = (literal(slot), None);
     for _ in 0..DROP_ATTEMPTS {
         let drop = format!(
             "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots \
-             WHERE slot_name = {slot} AND active_pid IS NULL"
+             WHERE slot_name = {quoted} AND active_pid IS NULL"
         );
         catalog.query(&drop).await?;
         let remaining =
-            format!("SELECT active_pid FROM pg_replication_slots WHERE slot_name = {slot}");
-        if catalog.query(&remaining).await?.is_empty() {
+            format!("SELECT active_pid FROM pg_replication_slots WHERE slot_name = {quoted}");
+        let Some(row) = catalog.query(&remaining).await?.pop() else {
             return Ok(());
-        }
+        };
+        holder = row.into_iter().flatten().find_map(|pid| pid.parse().ok());
         sleep(DROP_RETRY_DELAY).await;
     }
-    let message = format!("cannot drop the slot {slot}: it is in use");
+    let message = match holder {
+        Some(pid) => format!("cannot drop the slot: {}", slot::in_use(slot, pid)),
+        None => format!("cannot drop the slot `{slot}`: it is in use"),
+    };
     Err(ConnectorError::new(
         hermod_sdk::ErrorKind::Unavailable,
         message,
