@@ -41,9 +41,9 @@ client.query(meQuery).catch(noop);
 const [routes] = router.getMatchedRoutes(window.location.pathname);
 for (const route of routes) router.loadRouteChunk(route)?.catch(noop);
 
-const place = document.getElementById("root");
-if (!place) throw new Error("the page has no root element");
-createRoot(place).render(
+const rootElement = document.getElementById("root");
+if (!rootElement) throw new Error("the page has no root element");
+createRoot(rootElement).render(
   <StrictMode>
     <MantineProvider theme={theme} defaultColorScheme="auto">
       <Notifications position="bottom-right" />

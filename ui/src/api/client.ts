@@ -56,15 +56,15 @@ function refusal(answer: ApiResponse<unknown>): Problem {
 }
 
 /** Returns the response body, or throws the API error. */
-export async function data<T>(asked: Promise<ApiResponse<T>>): Promise<T> {
-  const answer = await asked;
+export async function data<T>(request: Promise<ApiResponse<T>>): Promise<T> {
+  const answer = await request;
   if (!answer.response.ok) throw refusal(answer);
   return answer.data as T;
 }
 
 /** Returns the response body and its ETag, for a conditional update. */
-export async function versioned<T>(asked: Promise<ApiResponse<T>>): Promise<{ document: T; etag: string }> {
-  const answer = await asked;
+export async function versioned<T>(request: Promise<ApiResponse<T>>): Promise<{ document: T; etag: string }> {
+  const answer = await request;
   if (!answer.response.ok) throw refusal(answer);
   return { document: answer.data as T, etag: answer.response.headers.get("etag") ?? "" };
 }

@@ -89,8 +89,8 @@ export const connectionsQuery = (side: Side, query: ListQuery) =>
   });
 
 export async function readConnection(side: Side, id: string): Promise<LoadedConnection> {
-  const asked = api.GET(PATHS[side].one, { params: { path: { id } }, parseAs: "text" });
-  const { document, etag } = await versioned<string>(asked);
+  const request = api.GET(PATHS[side].one, { params: { path: { id } }, parseAs: "text" });
+  const { document, etag } = await versioned<string>(request);
   return held(document, etag);
 }
 
@@ -127,13 +127,13 @@ export const createConnection = (side: Side, document: JsonObject) =>
 const NAMES_MAX = 20;
 
 /** Creates a source or sink under the first free ID of `orders`, `orders-2`, … */
-export async function createNamed(side: Side, document: JsonObject, wanted: string) {
-  for (let at = 1; ; at += 1) {
-    const id = at === 1 ? wanted : `${wanted}-${at}`;
+export async function createNamed(side: Side, document: JsonObject, preferredId: string) {
+  for (let attempt = 1; ; attempt += 1) {
+    const id = attempt === 1 ? preferredId : `${preferredId}-${attempt}`;
     try {
       return await createConnection(side, { id, ...document });
     } catch (error) {
-      if (asProblem(error).status !== 409 || at === NAMES_MAX) throw error;
+      if (asProblem(error).status !== 409 || attempt === NAMES_MAX) throw error;
     }
   }
 }

@@ -40,8 +40,9 @@ export const lettersQuery = (workflow: string, filter: LetterFilter, piece: Page
   queryOptions({
     queryKey: ["dead-letters", workflow, "list", filter, piece] as const,
     // Keep the previous page while the next one loads, but not results of a different filter.
-    placeholderData: (before, asked) =>
-      asked?.queryKey[1] === workflow && JSON.stringify(asked.queryKey[3]) === JSON.stringify(filter)
+    placeholderData: (before, previousQuery) =>
+      previousQuery?.queryKey[1] === workflow &&
+      JSON.stringify(previousQuery.queryKey[3]) === JSON.stringify(filter)
         ? before
         : undefined,
     queryFn: () =>

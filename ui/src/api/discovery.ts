@@ -32,22 +32,22 @@ const DIRECTION = { sources: "source", sinks: "sink" } as const;
 /** Lists the datasets that a source or sink can see. */
 export async function listDatasets(side: Side, document: JsonObject): Promise<readonly Dataset[]> {
   const params = { ...csrfHeader, path: { direction: DIRECTION[side] }, query: { brief: true } };
-  const asked = api.POST("/api/connectors/{direction}/discover", {
+  const request = api.POST("/api/connectors/{direction}/discover", {
     params,
     ...rawBody(printExact(document)),
   });
-  return (await data(asked)).datasets;
+  return (await data(request)).datasets;
 }
 
 /** The columns of a table and, for a source, its first rows. */
 export async function sampleOf(side: Side, document: JsonObject, sample: string): Promise<Sample> {
   const query = { brief: true, sample, messages: SAMPLE_ROWS };
-  const asked = api.POST("/api/connectors/{direction}/discover", {
+  const request = api.POST("/api/connectors/{direction}/discover", {
     params: { ...csrfHeader, path: { direction: DIRECTION[side] }, query },
     ...rawBody(printExact(document)),
     parseAs: "text",
   });
-  const found = parseExact(await data<string>(asked));
+  const found = parseExact(await data<string>(request));
   const [dataset] = listOf(member(found, "datasets"));
   if (dataset === undefined) return NO_TABLE;
   const columns = listOf(member(dataset, "columns")).filter(isObject) as unknown as Column[];

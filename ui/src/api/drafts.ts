@@ -14,17 +14,17 @@ export interface StoredDraft {
   readonly changedMs: number;
 }
 
-const at = (id: string) => ({ path: { id } });
+const pathParams = (id: string) => ({ path: { id } });
 
 /** Parses a draft without rounding numbers. */
 export function readDraft(text: string): StoredDraft {
-  const kept = parseExact(text);
-  const document = member(kept, "document");
-  const base = member(kept, "base_version");
+  const parsed = parseExact(text);
+  const document = member(parsed, "document");
+  const base = member(parsed, "base_version");
   return {
     base: base == null ? undefined : Number(base),
     document: isObject(document) ? document : {},
-    changedMs: Number(member(kept, "changed_ms")),
+    changedMs: Number(member(parsed, "changed_ms")),
   };
 }
 
@@ -42,8 +42,8 @@ export const draftQuery = (id: string) =>
     refetchOnWindowFocus: false,
     queryFn: async (): Promise<StoredDraft | null> => {
       try {
-        const asked = api.GET("/api/workflows/{id}/draft", { params: at(id), parseAs: "text" });
-        return readDraft(await data<string>(asked));
+        const request = api.GET("/api/workflows/{id}/draft", { params: pathParams(id), parseAs: "text" });
+        return readDraft(await data<string>(request));
       } catch (error) {
         if (asProblem(error).isMissing) return null;
         throw error;
@@ -56,21 +56,21 @@ export async function saveDraft(id: string, base: number | undefined, document: 
   const body = { ...(base === undefined ? {} : { base_version: base }), document };
   await data(
     api.PUT("/api/workflows/{id}/draft", {
-      params: { ...csrfHeader, ...at(id) },
+      params: { ...csrfHeader, ...pathParams(id) },
       ...rawBody(printExact(body)),
     }),
   );
 }
 
 export const deleteDraft = (id: string) =>
-  data(api.DELETE("/api/workflows/{id}/draft", { params: { ...csrfHeader, ...at(id) } }));
+  data(api.DELETE("/api/workflows/{id}/draft", { params: { ...csrfHeader, ...pathParams(id) } }));
 
 /** Other users' drafts of a workflow. */
 export const otherDraftsQuery = (id: string) =>
   queryOptions({
     queryKey: ["draft", id, "others"],
     refetchInterval: 15_000,
-    queryFn: async () => (await data(api.GET("/api/workflows/{id}/drafts", { params: at(id) }))).data,
+    queryFn: async () => (await data(api.GET("/api/workflows/{id}/drafts", { params: pathParams(id) }))).data,
   });
 
 /** The current user's drafts, most recent first. */

@@ -18,11 +18,11 @@ export interface HistoryScope {
 }
 
 /** Throughput, backlog and error time series. */
-export const historyQuery = (whose: HistoryScope, range: Range) =>
+export const historyQuery = (scope: HistoryScope, range: Range) =>
   queryOptions({
-    queryKey: ["history", whose, range],
+    queryKey: ["history", scope, range],
     queryFn: () => {
-      const query = { ...whose, from_ms: Date.now() - RANGES[range] };
+      const query = { ...scope, from_ms: Date.now() - RANGES[range] };
       return data(api.GET("/api/history", { params: { query } }));
     },
     refetchInterval: range === "1h" ? 10_000 : 60_000,
@@ -34,8 +34,8 @@ export const timelineQuery = (workflow: string | undefined, range: Range) =>
   queryOptions({
     queryKey: ["timeline", workflow, range],
     queryFn: () => {
-      const whose = workflow === undefined ? {} : { workflow };
-      const query = { ...whose, from_ms: Date.now() - RANGES[range], limit: 500 };
+      const scope = workflow === undefined ? {} : { workflow };
+      const query = { ...scope, from_ms: Date.now() - RANGES[range], limit: 500 };
       return data(api.GET("/api/timeline", { params: { query } }));
     },
     refetchInterval: 15_000,

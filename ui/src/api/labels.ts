@@ -15,9 +15,9 @@ export type Tags = Record<ResourceKind, Record<string, number>>;
 export type Favorites = Record<ResourceKind, string[]>;
 
 /** In a mixed-version cluster, older nodes do not support labels. Treat that as having none. */
-async function orNone<T>(asked: Promise<T>, none: T): Promise<T> {
+async function orNone<T>(request: Promise<T>, none: T): Promise<T> {
   try {
-    return await asked;
+    return await request;
   } catch (error) {
     if (asProblem(error).isMissing) return none;
     throw error;

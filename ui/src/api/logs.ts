@@ -21,11 +21,11 @@ export function readLogs(filter: LogFilter, from: number): Promise<Schemas["Logs
 }
 
 /** Log lines from the minute around a timestamp. */
-export const logsAroundQuery = (filter: LogFilter, at: number) =>
+export const logsAroundQuery = (filter: LogFilter, atMs: number) =>
   queryOptions({
-    queryKey: ["logs", filter, at],
+    queryKey: ["logs", filter, atMs],
     queryFn: () => {
-      const query = { ...filter, from_ms: at - 30_000, until_ms: at + 30_000, limit: LINES_MAX };
+      const query = { ...filter, from_ms: atMs - 30_000, until_ms: atMs + 30_000, limit: LINES_MAX };
       return data(api.GET("/api/logs", { params: { query } }));
     },
   });

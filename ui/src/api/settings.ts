@@ -82,8 +82,8 @@ const based = (name: string, etag: string) => ({
 });
 
 export const readSetting = async (name: string): Promise<Setting> => {
-  const asked = api.GET("/api/settings/{name}", { params: { path: { name } }, parseAs: "text" });
-  return parse(await data(asked)) as Setting;
+  const request = api.GET("/api/settings/{name}", { params: { path: { name } }, parseAs: "text" });
+  return parse(await data(request)) as Setting;
 };
 
 /** Saves a setting. `draft` comes from `draftOf`. */

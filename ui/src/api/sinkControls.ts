@@ -9,9 +9,10 @@ export const SINK_CONTROLS = { pause: "pauseSink", resume: "resumeSink", try: "t
 const path = (id: string, sink: string) => ({ params: { ...csrfHeader, path: { id, sink } } });
 
 /** Pauses, resumes or immediately retries a sink. */
-export async function controlSink(hand: SinkControl, id: string, sink: string): Promise<void> {
-  if (hand === "pause") await data(api.POST("/api/workflows/{id}/sinks/{sink}/pause", path(id, sink)));
-  else if (hand === "resume") await data(api.POST("/api/workflows/{id}/sinks/{sink}/resume", path(id, sink)));
+export async function controlSink(control: SinkControl, id: string, sink: string): Promise<void> {
+  if (control === "pause") await data(api.POST("/api/workflows/{id}/sinks/{sink}/pause", path(id, sink)));
+  else if (control === "resume")
+    await data(api.POST("/api/workflows/{id}/sinks/{sink}/resume", path(id, sink)));
   else await data(api.POST("/api/workflows/{id}/sinks/{sink}/try", path(id, sink)));
 }
 

@@ -21,10 +21,10 @@ export async function* tap(
     }),
   );
   if (!stream) return;
-  for await (const { name, data: said } of serverEvents(stream)) {
+  for await (const { name, data: json } of serverEvents(stream)) {
     // Payloads are strings here, so their numbers are never parsed.
-    if (name === "messages") yield { kind: name, messages: JSON.parse(said) as Schemas["TappedMessage"][] };
-    if (name === "count") yield { kind: name, count: JSON.parse(said) as Schemas["TapCount"] };
-    if (name === "end") yield { kind: name, ...(JSON.parse(said) as { reason: string }) };
+    if (name === "messages") yield { kind: name, messages: JSON.parse(json) as Schemas["TappedMessage"][] };
+    if (name === "count") yield { kind: name, count: JSON.parse(json) as Schemas["TapCount"] };
+    if (name === "end") yield { kind: name, ...(JSON.parse(json) as { reason: string }) };
   }
 }

@@ -14,8 +14,8 @@ export type Scope = NonNullable<Schemas["NewToken"]["scopes"]>[number];
 export const ROLES: readonly Role[] = ["Viewer", "Editor", "Administrator"];
 
 /** The roles that a user with this role can assign to a token. */
-export function rolesUpTo(mine: Role): readonly Role[] {
-  return ROLES.slice(0, ROLES.indexOf(mine) + 1);
+export function rolesUpTo(ownRole: Role): readonly Role[] {
+  return ROLES.slice(0, ROLES.indexOf(ownRole) + 1);
 }
 
 /** Users per page. */
@@ -26,8 +26,8 @@ export const userListQuery = (query: { page: number; search?: string | undefined
     queryKey: ["users", query],
     queryFn: () => {
       const { page, search } = query;
-      const asked = { page, limit: PAGE_SIZE, ...(search ? { search } : {}) };
-      return data(api.GET("/api/users", { params: { query: asked } }));
+      const params = { page, limit: PAGE_SIZE, ...(search ? { search } : {}) };
+      return data(api.GET("/api/users", { params: { query: params } }));
     },
     placeholderData: (before) => before,
   });

@@ -47,8 +47,8 @@ export function parseWorkflow(text: string, etag: string): LoadedWorkflow {
 
 /** Loads one workflow. */
 export async function readWorkflow(id: string): Promise<LoadedWorkflow> {
-  const asked = api.GET("/api/workflows/{id}", { params: { path: { id } }, parseAs: "text" });
-  const { document, etag } = await versioned<string>(asked);
+  const request = api.GET("/api/workflows/{id}", { params: { path: { id } }, parseAs: "text" });
+  const { document, etag } = await versioned<string>(request);
   return parseWorkflow(document, etag);
 }
 
@@ -113,13 +113,13 @@ export const resnapshot = (id: string, tables: string[]) =>
 /** Creates a stopped workflow from a document. */
 export async function createWorkflow(text: string, message: string): Promise<LoadedWorkflow> {
   const query = message === "" ? {} : { message };
-  const asked = api.POST("/api/workflows", {
+  const request = api.POST("/api/workflows", {
     params: { query, ...csrfHeader },
     ...rawBody(text),
     parseAs: "text",
   });
-  const made = await versioned<string>(asked);
-  return parseWorkflow(made.document, made.etag);
+  const created = await versioned<string>(request);
+  return parseWorkflow(created.document, created.etag);
 }
 
 /** Updates a workflow. Fails with 412 if a newer version exists. */
@@ -130,12 +130,12 @@ export async function saveWorkflow(
   message: string,
 ): Promise<LoadedWorkflow> {
   const query = message === "" ? {} : { message };
-  const asked = api.PUT("/api/workflows/{id}", {
+  const request = api.PUT("/api/workflows/{id}", {
     params: { path: { id }, query, ...matching(etag) },
     ...rawBody(text),
     parseAs: "text",
   });
-  const saved = await versioned<string>(asked);
+  const saved = await versioned<string>(request);
   return parseWorkflow(saved.document, saved.etag);
 }
 
@@ -156,8 +156,8 @@ export async function saveEdit(edit: {
     if (!(error instanceof Problem) || !error.isConflict) throw error;
     const theirs = await readWorkflow(edit.id);
     if (theirs.text === edit.base) return saveWorkflow(edit.id, edit.text, theirs.etag, edit.message);
-    const [base, mine] = [parseExact(edit.base), parseExact(edit.text)];
-    const joined = isObject(base) && isObject(mine) && withTheirTags(base, mine, theirs.document);
+    const [base, ours] = [parseExact(edit.base), parseExact(edit.text)];
+    const joined = isObject(base) && isObject(ours) && withTheirTags(base, ours, theirs.document);
     if (!joined) throw error;
     return saveWorkflow(edit.id, printExact(joined), theirs.etag, edit.message);
   }
@@ -186,6 +186,6 @@ export const importBundle = (text: string, replace: boolean) =>
 
 /** Exports a workflow with its sources and sinks as text, without secrets. */
 export const exportBundle = async (id: string): Promise<string> => {
-  const asked = api.GET("/api/workflows/{id}/export", { params: { path: { id } }, parseAs: "text" });
-  return printExact(parseExact(await data<string>(asked)));
+  const request = api.GET("/api/workflows/{id}/export", { params: { path: { id } }, parseAs: "text" });
+  return printExact(parseExact(await data<string>(request)));
 };

@@ -22,8 +22,8 @@ export function Commands() {
   const { history } = useRouter();
   const can = useCan();
   const [typed, setTyped] = useState("");
-  const [asked] = useDebouncedValue(typed.trim(), 150);
-  const { data: found } = useQuery(globalSearchQuery(asked));
+  const [debounced] = useDebouncedValue(typed.trim(), 150);
+  const { data: found } = useQuery(globalSearchQuery(debounced));
   const groups: SpotlightActionGroupData[] = [
     {
       group: commandText.groups.pages,

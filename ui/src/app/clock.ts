@@ -33,6 +33,6 @@ export function useNow(): number {
 }
 
 /** Derives a value from the current time, and re-renders only when the value changes. */
-export function useByNow<T extends string | number | undefined>(of: (nowMs: number) => T): T {
-  return useSyncExternalStore(subscribe, () => of(now));
+export function useByNow<T extends string | number | undefined>(select: (nowMs: number) => T): T {
+  return useSyncExternalStore(subscribe, () => select(now));
 }

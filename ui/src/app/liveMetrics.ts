@@ -34,8 +34,8 @@ const WINDOW_MS_MIN = 900;
 /** A shared empty map, because there can be thousands of workflows. */
 const NONE: ReadonlyMap<string, number> = new Map();
 
-function counts<T>(all: readonly T[] | undefined, of: (each: T) => readonly [string, number]) {
-  return all === undefined || all.length === 0 ? NONE : new Map(all.map(of));
+function counts<T>(all: readonly T[] | undefined, toEntry: (each: T) => readonly [string, number]) {
+  return all === undefined || all.length === 0 ? NONE : new Map(all.map(toEntry));
 }
 
 function sampled(status: Status): CounterSample {
@@ -58,11 +58,11 @@ function slope(from: CounterSample, to: CounterSample, before: number | undefine
 function slopes(
   from: CounterSample,
   to: CounterSample,
-  of: (sample: CounterSample) => ReadonlyMap<string, number>,
+  countersOf: (sample: CounterSample) => ReadonlyMap<string, number>,
 ) {
   const rates: Record<string, number> = {};
-  const before = of(from);
-  for (const [id, now] of of(to)) {
+  const before = countersOf(from);
+  for (const [id, now] of countersOf(to)) {
     const rate = slope(from, to, before.get(id), now);
     if (rate !== undefined) rates[id] = rate;
   }
@@ -73,8 +73,8 @@ function slopes(
 export function updateMetrics(before: LiveMetrics | undefined, status: Status): LiveMetrics {
   const now = sampled(status);
   const isSameRun = before && before.status.epoch === status.epoch && before.status.node === status.node;
-  const known = isSameRun ? before.window : [];
-  const recent = known.filter((each) => now.atMs - each.atMs <= WINDOW_MS && each.atMs < now.atMs);
+  const previousSamples = isSameRun ? before.window : [];
+  const recent = previousSamples.filter((each) => now.atMs - each.atMs <= WINDOW_MS && each.atMs < now.atMs);
   const first = recent[0] ?? now;
   return {
     status,

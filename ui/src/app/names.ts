@@ -3,7 +3,7 @@ import { useCallback } from "react";
 import { namesQuery, overviewQuery } from "../api/overview";
 
 /** Returns the display name of a source or sink, falling back to its ID. */
-export type NameOf = (at: string, id: string) => string;
+export type NameOf = (kind: string, id: string) => string;
 
 /** How long names are cached. */
 const FRESH_MS = 60_000;
@@ -16,7 +16,7 @@ export function useNameOf(): NameOf {
     staleTime: FRESH_MS,
   });
   return useCallback(
-    (at, id) => (at === "sink" ? data?.sinks : at === "source" ? data?.sources : undefined)?.[id] ?? id,
+    (kind, id) => (kind === "sink" ? data?.sinks : kind === "source" ? data?.sources : undefined)?.[id] ?? id,
     [data],
   );
 }

@@ -111,7 +111,7 @@ const audit = createRoute({
   component: lazyRouteComponent(() => import("../pages/audit/AuditPage"), "AuditPage"),
 });
 
-const people = createRoute({
+const peopleRoute = createRoute({
   getParentRoute: () => inside,
   path: "/people",
   validateSearch: usersSearch,
@@ -250,7 +250,7 @@ const tree = root.addChildren([
     logs,
     cluster,
     audit,
-    people,
+    peopleRoute,
     profile,
     settings,
     errorCode,

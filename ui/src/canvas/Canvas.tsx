@@ -33,7 +33,7 @@ export interface CanvasProps {
   readonly selection?: Selection;
   readonly onSelect?: (next: Selection) => void;
   /** Called on click or Enter on a node or edge. */
-  readonly onOpen?: (what: GraphElement) => void;
+  readonly onOpen?: (element: GraphElement) => void;
   /** Overlays for nodes and edges. Keep the object stable: a new one re-renders everything. */
   readonly beside?: CanvasOverlays;
   /** Highlights. A new function is re-evaluated for every element. */

@@ -26,12 +26,12 @@ export function Find({
   const flow = useReactFlow();
   const go = (id: string | null) => {
     const node = graph.nodes.find((each) => each.id === id);
-    const place = node && positionOf(node);
-    if (!place) return;
+    const position = node && positionOf(node);
+    if (!position) return;
     onChange(false);
     const zoom = Math.max(NEAR, flow.getZoom());
     void flow
-      .setCenter(place.x + NODE_WIDTH / 2, place.y + NODE_HEIGHT / 2, { zoom })
+      .setCenter(position.x + NODE_WIDTH / 2, position.y + NODE_HEIGHT / 2, { zoom })
       .then(() => onFound(node.id));
   };
   return (

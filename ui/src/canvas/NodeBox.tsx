@@ -31,14 +31,14 @@ export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<BoxNode>) {
           <Badge id={id} />
         </span>
       )}
-      {all.map((branch, at) => (
+      {all.map((branch, index) => (
         <Handle
           key={branch ?? ""}
           type="source"
           position={Position.Right}
           id={branch ?? null}
           isConnectableEnd={false}
-          style={{ top: `${branchHeight(at, all.length) * 100}%` }}
+          style={{ top: `${branchHeight(index, all.length) * 100}%` }}
         >
           {branch !== undefined && <span className="box-branch">{branch}</span>}
           {edit && (

@@ -40,7 +40,7 @@ test("changing one node re-renders only that node", () => {
   const before = boxes(drawn);
   const changed = { ...graph, nodes: graph.nodes.with(2, { id: "high", type: "sink", x: 600, y: 8 }) };
   const after = reuseBoxes(before, boxes({ ...drawn, graph: changed }));
-  expect(after.map((node, at) => node === before[at])).toEqual([true, true, false, true]);
+  expect(after.map((node, index) => node === before[index])).toEqual([true, true, false, true]);
 });
 
 test("an edge starts at its branch, or at the first one if its branch is unknown", () => {
@@ -69,8 +69,15 @@ test("a sketch draws plain nodes and edges as one path each, without highlights"
 });
 
 test("a large graph mounts visible, selected and outermost nodes, and the ends of their edges", () => {
-  const row = Array.from({ length: 12 }, (_, at) => ({ id: `n${at}`, type: "filter", x: 300 * at, y: 0 }));
-  const links = row.slice(1).map(({ id }, at) => ({ id: `e${at}`, source_id: `n${at}`, target_id: id }));
+  const row = Array.from({ length: 12 }, (_, index) => ({
+    id: `n${index}`,
+    type: "filter",
+    x: 300 * index,
+    y: 0,
+  }));
+  const links = row
+    .slice(1)
+    .map(({ id }, index) => ({ id: `e${index}`, source_id: `n${index}`, target_id: id }));
   const long = { nodes: row, edges: links };
   const all = {
     nodes: boxes({ ...drawn, graph: long, selected: new Set(["n9"]), entry: "n7" }),

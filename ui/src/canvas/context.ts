@@ -29,9 +29,9 @@ export interface EditHandlers {
   /** Why a connection is invalid. Shown while the edge is being drawn. */
   readonly refusal: (wire: Wire) => string | undefined;
   readonly onConnect: (wire: Wire) => void;
-  readonly onMove: (places: ReadonlyMap<string, CanvasPosition>) => void;
+  readonly onMove: (positions: ReadonlyMap<string, CanvasPosition>) => void;
   /** The user wants to add a node. `at` is the screen position to anchor the picker to. */
-  readonly onAdd: (spot: InsertionPoint, at: DOMRect) => void;
+  readonly onAdd: (spot: InsertionPoint, anchor: DOMRect) => void;
   /** An edge whose target is chosen by clicking instead of dragging. */
   readonly pending?: PendingEdge | undefined;
 }

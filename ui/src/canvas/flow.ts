@@ -34,8 +34,8 @@ export const EMPTY_SELECTION: Selection = { nodes: new Set(), edges: new Set() }
 const HANDLE = 10;
 
 /** The vertical position of a branch on its node, from 0 to 1. */
-export function branchHeight(at: number, of: number): number {
-  return (at + 1) / (of + 1);
+export function branchHeight(index: number, branchCount: number): number {
+  return (index + 1) / (branchCount + 1);
 }
 
 /** A node's handles. Computed instead of measured, so that nothing shifts after the first frame. */
@@ -50,12 +50,12 @@ function handles(all: readonly (string | undefined)[], height: number): NodeHand
       y: height / 2 - HANDLE / 2,
       ...size,
     },
-    ...all.map((branch, at): NodeHandle => ({
+    ...all.map((branch, index): NodeHandle => ({
       type: "source",
       position: Position.Right,
       id: branch ?? null,
       x: NODE_WIDTH - HANDLE / 2,
-      y: height * branchHeight(at, all.length) - HANDLE / 2,
+      y: height * branchHeight(index, all.length) - HANDLE / 2,
       ...size,
     })),
   ];
@@ -79,8 +79,8 @@ export function boxes(drawn: FlowInput): BoxNode[] {
   const { graph, ends, selected, moving, entry, height = NODE_HEIGHT, tone } = drawn;
   const next = new Map<string, GraphEdge[]>();
   for (const edge of graph.edges) {
-    const known = next.get(edge.source_id);
-    if (known) known.push(edge);
+    const existing = next.get(edge.source_id);
+    if (existing) existing.push(edge);
     else next.set(edge.source_id, [edge]);
   }
   return graph.nodes.map((node) => {
@@ -139,7 +139,7 @@ export function wires(
 }
 
 const sameTexts = (one: readonly unknown[], other: readonly unknown[]) =>
-  one.length === other.length && one.every((each, at) => each === other[at]);
+  one.length === other.length && one.every((each, index) => each === other[index]);
 
 function sameBox(one: BoxNode, other: BoxNode): boolean {
   return (
@@ -169,17 +169,17 @@ function sameWire(one: WireEdge, other: WireEdge): boolean {
 /** Reuses unchanged objects, so that only changed elements re-render. */
 function kept<T extends { readonly id: string }>(
   before: readonly T[],
-  fresh: readonly T[],
+  next: readonly T[],
   same: (one: T, other: T) => boolean,
 ): T[] {
-  const known = new Map(before.map((each) => [each.id, each]));
-  return fresh.map((each) => {
-    const old = known.get(each.id);
+  const previousById = new Map(before.map((each) => [each.id, each]));
+  return next.map((each) => {
+    const old = previousById.get(each.id);
     return old && same(old, each) ? old : each;
   });
 }
 
-export const reuseBoxes = (before: readonly BoxNode[], fresh: readonly BoxNode[]) =>
-  kept(before, fresh, sameBox);
-export const reuseWires = (before: readonly WireEdge[], fresh: readonly WireEdge[]) =>
-  kept(before, fresh, sameWire);
+export const reuseBoxes = (before: readonly BoxNode[], next: readonly BoxNode[]) =>
+  kept(before, next, sameBox);
+export const reuseWires = (before: readonly WireEdge[], next: readonly WireEdge[]) =>
+  kept(before, next, sameWire);

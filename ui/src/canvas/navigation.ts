@@ -19,9 +19,9 @@ export function navigation(graph: Graph, from: GraphElement, step: NavigationKey
   const id = from.node;
   if (step === "ArrowUp" || step === "ArrowDown") return nearest(graph, id, STEPS[step]);
   const next = graph.edges.flatMap((edge) => {
-    const [near, far] =
+    const [near, to] =
       step === "ArrowRight" ? [edge.source_id, edge.target_id] : [edge.target_id, edge.source_id];
-    return near === id ? [far] : [];
+    return near === id ? [to] : [];
   });
   return highest(graph, next);
 }
@@ -60,9 +60,9 @@ function nearest(graph: Graph, id: string, way: number): GraphElement | undefine
   if (!from) return undefined;
   const found = graph.nodes
     .flatMap((node) => {
-      const place = positionOf(node);
-      if (node.id === id || !place || (place.y - from.y) * way <= 0) return [];
-      return [{ id: node.id, far: Math.abs(place.y - from.y) + 2 * Math.abs(place.x - from.x) }];
+      const position = positionOf(node);
+      if (node.id === id || !position || (position.y - from.y) * way <= 0) return [];
+      return [{ id: node.id, far: Math.abs(position.y - from.y) + 2 * Math.abs(position.x - from.x) }];
     })
     .toSorted((a, b) => a.far - b.far);
   return found[0] && { node: found[0].id };

@@ -24,9 +24,9 @@ function wirePath(from: BoxNode, to: BoxNode, branch: string | null | undefined)
  * so both paths stay the same during a drag.
  */
 export function outline(nodes: readonly BoxNode[], edges: readonly WireEdge[]) {
-  const known = new Map(nodes.map((node) => [node.id, node]));
+  const nodesById = new Map(nodes.map((node) => [node.id, node]));
   const wires = edges.map(({ source, target, sourceHandle, className }) => {
-    const [from, to] = [known.get(source), known.get(target)];
+    const [from, to] = [nodesById.get(source), nodesById.get(target)];
     return from && to && !className && !from.selected && !to.selected ? wirePath(from, to, sourceHandle) : "";
   });
   const shapes = nodes.map(({ position: { x, y }, width = 0, height = 0, data, selected }) =>

@@ -24,7 +24,7 @@ function after(
 export function useChanges(
   selection: Selection,
   select: (next: Selection) => void,
-  onMove: ((places: ReadonlyMap<string, CanvasPosition>) => void) | undefined,
+  onMove: ((positions: ReadonlyMap<string, CanvasPosition>) => void) | undefined,
 ) {
   const [moving, setMoving] = useState(NONE);
   // One click updates nodes and then edges, with no render in between.

@@ -24,7 +24,7 @@ export function useConnections(graph: Graph): ConnectionsByNode {
     combine: documents,
   });
   return useMemo(
-    () => new Map(named.flatMap(({ id }, at) => (found[at] ? [[id, found[at]] as const] : []))),
+    () => new Map(named.flatMap(({ id }, index) => (found[index] ? [[id, found[index]] as const] : []))),
     [named, found],
   );
 }

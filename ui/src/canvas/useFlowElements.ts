@@ -24,8 +24,8 @@ interface FlowOptions {
 }
 
 /** The React Flow elements for a graph. Unchanged elements keep their identity, so they do not re-render. */
-export function useFlowElements(given: FlowOptions): { nodes: BoxNode[]; edges: WireEdge[] } {
-  const { graph, selection, moving, entry, height, nodeTone, edgeTone } = given;
+export function useFlowElements(options: FlowOptions): { nodes: BoxNode[]; edges: WireEdge[] } {
+  const { graph, selection, moving, entry, height, nodeTone, edgeTone } = options;
   const ends = useConnections(graph);
   const nodes = useMemo(
     () => boxes({ graph, ends, selected: selection.nodes, moving, entry, height, tone: nodeTone }),
@@ -35,10 +35,10 @@ export function useFlowElements(given: FlowOptions): { nodes: BoxNode[]; edges: 
   return { nodes: useKept(nodes, reuseBoxes), edges: useKept(edges, reuseWires) };
 }
 
-function useKept<T>(fresh: T[], keep: (before: readonly T[], fresh: readonly T[]) => T[]): T[] {
-  const [last, setLast] = useState({ fresh, kept: fresh });
-  if (last.fresh === fresh) return last.kept;
-  const kept = keep(last.kept, fresh);
-  setLast({ fresh, kept });
-  return kept;
+function useKept<T>(next: T[], keep: (before: readonly T[], next: readonly T[]) => T[]): T[] {
+  const [last, setLast] = useState({ fresh: next, kept: next });
+  if (last.fresh === next) return last.kept;
+  const reused = keep(last.kept, next);
+  setLast({ fresh: next, kept: reused });
+  return reused;
 }

@@ -30,7 +30,7 @@ interface NavigationOptions {
   readonly root: RefObject<HTMLDivElement | null>;
   readonly selection: Selection;
   readonly select: (next: Selection) => void;
-  readonly onOpen: ((what: GraphElement) => void) | undefined;
+  readonly onOpen: ((element: GraphElement) => void) | undefined;
   readonly onFind: () => void;
   readonly handle: Ref<CanvasHandle> | undefined;
 }
@@ -94,18 +94,18 @@ export function useKeyboardNavigation({
     entry,
     go,
     onFocus: (event: FocusEvent) => {
-      const at = pickedAt(event.target);
-      if (at && "node" in at) setLast(at.node);
+      const element = pickedAt(event.target);
+      if (element && "node" in element) setLast(element.node);
     },
     onKeyDown: (event: KeyboardEvent) => {
-      const at = pickedAt(event.target);
-      if (!at || event.ctrlKey || event.metaKey || event.altKey) return;
-      if (event.key === "Enter") onOpen?.(at);
+      const element = pickedAt(event.target);
+      if (!element || event.ctrlKey || event.metaKey || event.altKey) return;
+      if (event.key === "Enter") onOpen?.(element);
       else if (isNavigationKey(event.key)) {
-        const to = navigation(graph, at, event.key);
+        const to = navigation(graph, element, event.key);
         if (to) go(to);
-      } else if (event.key === "e" && "node" in at) {
-        const [edge] = outgoingEdges(graph, at.node);
+      } else if (event.key === "e" && "node" in element) {
+        const [edge] = outgoingEdges(graph, element.node);
         if (edge !== undefined) go({ edge });
       } else if (event.key === "f") onFind();
       else return;
@@ -124,14 +124,14 @@ function useReveal(graph: Graph): (id: string) => boolean {
   const store = useStoreApi();
   return (id) => {
     const node = graph.nodes.find((each) => each.id === id);
-    const place = node && positionOf(node);
-    if (!place) return false;
+    const position = node && positionOf(node);
+    if (!position) return false;
     const { width, height } = store.getState();
     const { x, y, zoom } = flow.getViewport();
-    const lacks = (from: number, length: number, room: number) =>
+    const overflow = (from: number, length: number, room: number) =>
       Math.max(0, MARGIN - from) - Math.max(0, from + length + MARGIN - room);
-    const dx = lacks(x + place.x * zoom, (NODE_WIDTH + BEHIND) * zoom, width);
-    const dy = lacks(y + place.y * zoom, NODE_HEIGHT * zoom, height);
+    const dx = overflow(x + position.x * zoom, (NODE_WIDTH + BEHIND) * zoom, width);
+    const dy = overflow(y + position.y * zoom, NODE_HEIGHT * zoom, height);
     if (dx === 0 && dy === 0) return false;
     void flow.setViewport({ x: x + dx, y: y + dy, zoom });
     return true;

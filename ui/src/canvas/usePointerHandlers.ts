@@ -20,7 +20,7 @@ const wireOf = ({ source, target, sourceHandle }: Connection | WireEdge) => ({
  */
 export function usePointerHandlers(
   edit: EditHandlers | undefined,
-  onOpen: ((what: GraphElement) => void) | undefined,
+  onOpen: ((element: GraphElement) => void) | undefined,
 ) {
   const pending = edit?.pending;
   return {
@@ -32,9 +32,9 @@ export function usePointerHandlers(
       (event: globalThis.MouseEvent | TouchEvent, { fromNode, fromHandle, toNode }: FinalConnectionState) => {
         // Dropping an edge on empty canvas prompts for a node to add.
         if (!fromNode || toNode) return;
-        const at = "changedTouches" in event ? event.changedTouches[0] : event;
+        const point = "changedTouches" in event ? event.changedTouches[0] : event;
         const spot = { from: fromNode.id, branch: fromHandle.id ?? undefined };
-        edit?.onAdd(spot, new DOMRect(at?.clientX, at?.clientY));
+        edit?.onAdd(spot, new DOMRect(point?.clientX, point?.clientY));
       },
     ),
     onNodeClick: useCallbackRef((event: MouseEvent, { id }: BoxNode) => {

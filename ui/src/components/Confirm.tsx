@@ -26,9 +26,9 @@ interface Props {
 /** A confirmation dialog. Cancel has initial focus, and Enter cannot bypass the typed confirmation. */
 export function Confirm(props: Props) {
   const { title, children, submit, danger, typed, blocked, pending, error, size, onConfirm, onClose } = props;
-  const [given, setGiven] = useState("");
+  const [confirmation, setConfirmation] = useState("");
   const [refused, setRefused] = useState(false);
-  const matches = typed === undefined || given === typed;
+  const matches = typed === undefined || confirmation === typed;
   return (
     <Modal
       opened
@@ -49,10 +49,10 @@ export function Confirm(props: Props) {
           {typed !== undefined && (
             <TextInput
               label={confirmText.type(typed)}
-              value={given}
+              value={confirmation}
               autoComplete="off"
               error={refused && !matches ? confirmText.mismatch : undefined}
-              onChange={(event) => setGiven(event.currentTarget.value)}
+              onChange={(event) => setConfirmation(event.currentTarget.value)}
             />
           )}
           {error != null && <ErrorAlert error={error} />}

@@ -18,6 +18,6 @@ test("D9: shows the cause, then the location, then the remedy", () => {
       <ErrorAlert error={error} />
     </MantineProvider>,
   );
-  const said = screen.getByRole("alert").textContent;
-  expect(said).toMatch(/^the sink has no address.*\/config\/url is missing.*Give it one\./);
+  const alertText = screen.getByRole("alert").textContent;
+  expect(alertText).toMatch(/^the sink has no address.*\/config\/url is missing.*Give it one\./);
 });

@@ -15,35 +15,36 @@ export function ErrorAlert({ error, retry }: { error: unknown; retry?: (() => vo
       </Alert>
     );
   }
-  const away = problem.isUnreachable;
-  const title = away ? text.state.unreachable : problem.message || text.state.failed;
+  const isUnreachable = problem.isUnreachable;
+  const title = isUnreachable ? text.state.unreachable : problem.message || text.state.failed;
   const copied = [
     title,
     problem.code,
     problem.hint,
-    ...problem.at.map((at) => `${at.pointer}: ${at.message}`),
+    ...problem.at.map((fieldError) => `${fieldError.pointer}: ${fieldError.message}`),
   ];
   return (
     <Alert
       color="red"
       role="alert"
-      icon={away ? <IconPlugConnectedX /> : <IconAlertTriangle />}
+      icon={isUnreachable ? <IconPlugConnectedX /> : <IconAlertTriangle />}
       title={<ServerMessage>{title}</ServerMessage>}
       data-code={problem.code}
     >
       <Stack gap="xs">
         {problem.at.length > 0 && (
           <List size="sm">
-            {problem.at.map((at) => (
-              <List.Item key={at.pointer + at.message}>
-                {at.pointer && <Code>{at.pointer}</Code>} <ServerMessage>{at.message}</ServerMessage>
+            {problem.at.map((fieldError) => (
+              <List.Item key={fieldError.pointer + fieldError.message}>
+                {fieldError.pointer && <Code>{fieldError.pointer}</Code>}{" "}
+                <ServerMessage>{fieldError.message}</ServerMessage>
               </List.Item>
             ))}
           </List>
         )}
         <Text size="sm">
-          <ServerMessage>{away ? text.state.unreachableHint : problem.hint}</ServerMessage>
-          {away && retry && ` ${text.state.triesAgain}`}
+          <ServerMessage>{isUnreachable ? text.state.unreachableHint : problem.hint}</ServerMessage>
+          {isUnreachable && retry && ` ${text.state.triesAgain}`}
         </Text>
         <Group gap="xs">
           {retry && (

@@ -17,8 +17,8 @@ interface Props {
 export function InView({ height, isWanted = false, children }: Props) {
   const { ref, inViewport } = useInViewport<HTMLDivElement>();
   const isFilling = useIsFetching({ predicate: ({ state }) => state.data === undefined }) > 0;
-  const [stays] = useDebouncedValue(inViewport, isFilling ? STAYS_MS.filling : STAYS_MS.calm);
+  const [isSettled] = useDebouncedValue(inViewport, isFilling ? STAYS_MS.filling : STAYS_MS.calm);
   const [seen, setSeen] = useState(isWanted);
-  if ((stays || isWanted) && !seen) setSeen(true);
+  if ((isSettled || isWanted) && !seen) setSeen(true);
   return seen ? children : <div ref={ref} style={{ minHeight: height }} />;
 }

@@ -5,14 +5,14 @@ import { absolute, ago } from "../format/time";
 
 /** A relative time. The absolute time is available on hover, focus and copy. */
 export const Ago = memo(function Ago({ ms }: { ms: number | string | null | undefined }) {
-  const at = typeof ms === "string" ? Date.parse(ms) : ms;
-  const said = useByNow((now) => (at == null ? undefined : ago(at, now)));
+  const timeMs = typeof ms === "string" ? Date.parse(ms) : ms;
+  const relativeTime = useByNow((now) => (timeMs == null ? undefined : ago(timeMs, now)));
   const zone = useZone((state) => state.zone);
-  if (at == null) return <Text span>–</Text>;
+  if (timeMs == null) return <Text span>–</Text>;
   return (
-    <Tooltip label={absolute(at, zone)}>
-      <time dateTime={new Date(at).toISOString()} tabIndex={0}>
-        {said}
+    <Tooltip label={absolute(timeMs, zone)}>
+      <time dateTime={new Date(timeMs).toISOString()} tabIndex={0}>
+        {relativeTime}
       </time>
     </Tooltip>
   );
@@ -22,10 +22,10 @@ export const Ago = memo(function Ago({ ms }: { ms: number | string | null | unde
 export function At({ ms }: { ms: number | string | null | undefined }) {
   const zone = useZone((state) => state.zone);
   if (ms == null) return <Text span>–</Text>;
-  const at = typeof ms === "string" ? Date.parse(ms) : ms;
+  const timeMs = typeof ms === "string" ? Date.parse(ms) : ms;
   return (
-    <time dateTime={new Date(at).toISOString()} style={{ whiteSpace: "nowrap" }}>
-      {absolute(at, zone)}
+    <time dateTime={new Date(timeMs).toISOString()} style={{ whiteSpace: "nowrap" }}>
+      {absolute(timeMs, zone)}
     </time>
   );
 }

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import { changesOf } from "./changes";
 
 test("D2: lists each value that was changed concurrently", () => {
-  const began = { role: "Viewer", email: "a@example.org", disabled: false };
-  const theirs = { ...began, role: "Editor", disabled: true };
-  const changes = changesOf(began, theirs, [
+  const original = { role: "Viewer", email: "a@example.org", disabled: false };
+  const theirs = { ...original, role: "Editor", disabled: true };
+  const changes = changesOf(original, theirs, [
     ["Role", (each) => each.role],
     ["Email", (each) => each.email],
     ["May not log in", (each) => (each.disabled ? "yes" : "no")],

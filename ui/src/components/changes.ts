@@ -7,11 +7,11 @@ export interface Change {
 
 /** The differences between an edit's base version and the current version. */
 export function changesOf<T>(
-  began: T,
+  original: T,
   present: T,
   fields: readonly (readonly [string, (version: T) => string])[],
 ): Change[] {
   return fields
-    .map(([what, of]) => ({ what, was: of(began), is: of(present) }))
+    .map(([label, getValue]) => ({ what: label, was: getValue(original), is: getValue(present) }))
     .filter(({ was, is }) => was !== is);
 }

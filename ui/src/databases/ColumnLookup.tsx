@@ -46,12 +46,12 @@ export function ColumnLookup({ side, document, table, go, onFound, children }: P
   const [name, setName] = useState<string>();
   const source = sources.find((each) => scalar(member(each, "id")) === id) ?? sources[0];
   const tables = tablesOf(source);
-  const wanted = tables.find((each) => each === name) ?? tables[0] ?? "";
+  const tableName = tables.find((each) => each === name) ?? tables[0] ?? "";
   const look = useMutation({
     mutationFn: async (): Promise<ColumnPair> => {
       const from = namingRulesOf("sources", source ?? {});
       const to = namingRulesOf(side, document);
-      const read = readName(wanted, from.quote);
+      const read = readName(tableName, from.quote);
       const written = readName(table, to.quote);
       if (!source || !read || !written) return { source: [], target: [] };
       const [ours, theirs] = await Promise.all([
@@ -81,7 +81,7 @@ export function ColumnLookup({ side, document, table, go, onFound, children }: P
         <NativeSelect
           size="xs"
           label={text.table}
-          value={wanted}
+          value={tableName}
           onChange={(event) => setName(event.currentTarget.value)}
           data={tables}
           style={{ flex: "1 1 130px" }}
@@ -93,7 +93,7 @@ export function ColumnLookup({ side, document, table, go, onFound, children }: P
       {look.error && <ErrorAlert error={look.error} />}
       {look.data?.source.length === 0 && (
         <Text size="xs" role="status">
-          <ServerMessage>{text.noColumns(wanted)}</ServerMessage>
+          <ServerMessage>{text.noColumns(tableName)}</ServerMessage>
         </Text>
       )}
       {look.data && look.data.source.length > 0 && children(look.data)}

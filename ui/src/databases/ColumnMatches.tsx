@@ -27,7 +27,7 @@ export function ColumnMatches({
 }) {
   const entries = Array.isArray(value) ? value : [];
   const isMade = target.length === 0;
-  const there = (isMade ? source : target).map((column) => column.name);
+  const columnNames = (isMade ? source : target).map((column) => column.name);
   const filled = new Set(source.flatMap(({ name }) => targetOf(entries, name) ?? []));
   const empty = unmappedColumns(target, filled);
   if (source.length === 0) return null;
@@ -45,7 +45,7 @@ export function ColumnMatches({
           {source.map((column) => {
             const to = targetOf(entries, column.name);
             const found = target.find((each) => each.name === to);
-            const names = to === undefined || there.includes(to) ? there : [...there, to];
+            const names = to === undefined || columnNames.includes(to) ? columnNames : [...columnNames, to];
             return (
               <Table.Tr key={column.name} data-column={column.name}>
                 <Table.Td style={{ overflowWrap: "anywhere", verticalAlign: "top" }}>
@@ -70,7 +70,7 @@ export function ColumnMatches({
                   />
                   {found && !fits(column, found) && (
                     <Text size="xs" c="var(--mantine-color-yellow-light-color)" mt={2}>
-                      <IconAlertTriangle size={12} aria-hidden /> {misfit(column, found)}
+                      <IconAlertTriangle size={12} aria-hidden /> {describeMismatch(column, found)}
                     </Text>
                   )}
                 </Table.Td>
@@ -88,5 +88,5 @@ export function ColumnMatches({
   );
 }
 
-const misfit = (from: Column, to: Column) =>
+const describeMismatch = (from: Column, to: Column) =>
   from.kind === "bytes" ? text.bytes : text.misfit(typeOf(from), typeOf(to));

@@ -23,9 +23,9 @@ export function MappingField({
   /** The default target table. */
   table: string;
 }) {
-  const said = (name: string) => scalar(member(member(document, "config"), name));
-  const table = said("table") || usual;
-  const byName = said("mapping") === "auto" || (said("mapping") === "" && table.includes("{"));
+  const configValue = (name: string) => scalar(member(member(document, "config"), name));
+  const table = configValue("table") || usual;
+  const byName = configValue("mapping") === "auto" || (configValue("mapping") === "" && table.includes("{"));
   return (
     <Stack gap="xs">
       <SchemaField {...props} />
@@ -35,7 +35,7 @@ export function MappingField({
             {text.compare}
           </Text>
           <ColumnLookup side={side} document={document} table={table} go={text.compareGo}>
-            {(sides) => <Compared sides={sides} fresh={said("on_new_column") || "add"} />}
+            {(sides) => <Compared sides={sides} fresh={configValue("on_new_column") || "add"} />}
           </ColumnLookup>
         </Stack>
       )}
@@ -59,7 +59,7 @@ function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fre
         <Table.Tbody style={{ overflowWrap: "anywhere" }}>
           {source.map((column) => {
             const found = target.find((each) => each.name === column.name);
-            const alike = target.find(
+            const similar = target.find(
               (each) => !names.has(each.name) && normalizeName(each.name) === normalizeName(column.name),
             );
             const wrong = found && !holds(column, found) && text.misfit(typeOf(column), typeOf(found));
@@ -73,10 +73,10 @@ function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fre
                 </Table.Td>
                 <Table.Td>
                   {found ? found.name : (text.fresh[fresh] ?? fresh)}
-                  {(wrong || alike) && (
+                  {(wrong || similar) && (
                     <Text size="xs" c="var(--mantine-color-yellow-light-color)">
                       <IconAlertTriangle size={12} aria-hidden />{" "}
-                      <ServerMessage>{wrong || text.alike(alike?.name ?? "", column.name)}</ServerMessage>
+                      <ServerMessage>{wrong || text.alike(similar?.name ?? "", column.name)}</ServerMessage>
                     </Text>
                   )}
                 </Table.Td>

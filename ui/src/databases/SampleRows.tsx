@@ -12,9 +12,9 @@ import "./databases.css";
 const text = databaseText.sample;
 
 /** A table's columns and first rows, fetched once. */
-export const sampleQuery = (side: Side, asked: string, name: string) => ({
-  queryKey: ["discovery", side, asked, name],
-  queryFn: () => sampleOf(side, parseExact(asked) as JsonObject, name),
+export const sampleQuery = (side: Side, request: string, name: string) => ({
+  queryKey: ["discovery", side, request, name],
+  queryFn: () => sampleOf(side, parseExact(request) as JsonObject, name),
   retry: false,
   staleTime: Infinity,
 });
@@ -47,8 +47,8 @@ function Rows({ name, sample: { columns, rows } }: { name: string; sample: Sampl
               </Table.Tr>
             </Table.Thead>
             <Table.Tbody>
-              {rows.map((row, at) => (
-                <Table.Tr key={at}>
+              {rows.map((row, index) => (
+                <Table.Tr key={index}>
                   {heads.map((head) => (
                     <Table.Td key={head}>
                       <Shown cell={cellOf(member(row, head), columnOf(head))} />

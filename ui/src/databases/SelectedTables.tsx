@@ -37,7 +37,11 @@ export function SelectedTables({ pointer, chosen, place, datasets, asked, readOn
   const catalog = useMemo(() => datasets && new Catalog(datasets, place), [datasets, place]);
   // Sort problems first, so that they are not hidden.
   const order = useMemo(() => {
-    const all = entries.map((entry, at) => ({ entry, at, isMissing: catalog?.has(entry) === false }));
+    const all = entries.map((entry, index) => ({
+      entry,
+      at: index,
+      isMissing: catalog?.has(entry) === false,
+    }));
     return [...all.filter((each) => each.isMissing), ...all.filter((each) => !each.isMissing)];
   }, [entries, catalog]);
   const shown = isWhole ? order : order.slice(0, SHOWN);

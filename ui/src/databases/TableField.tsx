@@ -20,8 +20,8 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
   const { readOnly } = useInput(props);
   const [isOpen, { open, close }] = useDisclosure(false);
   const listing = useListing(side, document);
-  const place = namingRulesOf(side, document);
-  const chosen = new TableSelection([scalar(props.value)], place);
+  const namingRules = namingRulesOf(side, document);
+  const chosen = new TableSelection([scalar(props.value)], namingRules);
   const datasets = listing.query.data;
   const { setPlace } = useContext(IncomingMessageContext) ?? {};
   return (
@@ -50,7 +50,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
               by={(row) => (row.table ? chosen.by(row.table) : undefined)}
               onToggle={({ table }) => {
                 if (!table) return;
-                props.onChange(formatTableName(table, place.quote));
+                props.onChange(formatTableName(table, namingRules.quote));
                 // Close the list so that it does not push the next field out of view.
                 if (setPlace) close();
               }}

@@ -30,30 +30,30 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
   const [typed, setTyped] = useState("");
   const rows = useMemo(() => matchingRows(datasets, typed), [datasets, typed]);
   const found = useMemo(() => rows.flatMap((row) => (row.table ? [row.table] : [])), [rows]);
-  const [wanted, setActive] = useState(0);
-  const active = Math.min(wanted, rows.length - 1);
-  const place = useRef<HTMLDivElement>(null);
+  const [requestedIndex, setActive] = useState(0);
+  const active = Math.min(requestedIndex, rows.length - 1);
+  const containerRef = useRef<HTMLDivElement>(null);
   const id = useId();
   // eslint-disable-next-line react-hooks/incompatible-library -- The compiler is not used.
   const seen = useVirtualizer({
     count: rows.length,
-    getScrollElement: () => place.current,
+    getScrollElement: () => containerRef.current,
     estimateSize: () => ROW_PX,
     overscan: 12,
-    getItemKey: (at) => rows[at]?.key ?? at,
+    getItemKey: (index) => rows[index]?.key ?? index,
   });
-  const go = (at: number) => {
-    const next = Math.max(0, Math.min(at, rows.length - 1));
+  const go = (index: number) => {
+    const next = Math.max(0, Math.min(index, rows.length - 1));
     setActive(next);
     seen.scrollToIndex(next);
   };
-  const choose = (at: number) => {
-    const row = rows[at];
+  const choose = (index: number) => {
+    const row = rows[index];
     if (!row || readOnly || (!several && !row.table)) return;
     onToggle(row);
   };
   const onKeyDown = (event: KeyboardEvent) => {
-    const page = Math.max(1, Math.floor((place.current?.clientHeight ?? ROW_PX) / ROW_PX) - 1);
+    const page = Math.max(1, Math.floor((containerRef.current?.clientHeight ?? ROW_PX) / ROW_PX) - 1);
     const moves: Record<string, number> = {
       ArrowDown: active + 1,
       ArrowUp: active - 1,
@@ -96,7 +96,7 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
                   rows.findIndex((row) => row.table),
                 ),
               );
-              place.current?.focus();
+              containerRef.current?.focus();
             }
           }}
         />
@@ -106,7 +106,7 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
         {beside?.(found)}
       </Group>
       <div
-        ref={place}
+        ref={containerRef}
         {...(rows.length > 0 ? { role: "listbox" } : { role: "group" })}
         aria-label={text.label}
         aria-multiselectable={(rows.length > 0 && several) || undefined}
@@ -167,15 +167,15 @@ function Line({ row, how, several }: { row: Row; how: SelectedBy | undefined; se
     );
   }
   const { name, rows, findings = [] } = row.table;
-  const said = findings.map((finding) => finding.text).join("; ");
+  const findingsText = findings.map((finding) => finding.text).join("; ");
   return (
     <>
       <span className="tables-name" title={name}>
         {name}
       </span>
-      {said !== "" && (
-        <span className="tables-warning" title={said}>
-          <IconAlertTriangle size={14} role="img" aria-label={said} />
+      {findingsText !== "" && (
+        <span className="tables-warning" title={findingsText}>
+          <IconAlertTriangle size={14} role="img" aria-label={findingsText} />
         </span>
       )}
       <span className="tables-more">{how === "schema" ? text.bySchema : !rows ? "" : text.rows(rows)}</span>

@@ -22,10 +22,10 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
   const { value, onChange } = props;
   const listing = useListing(side, document);
   const { quote, home } = namingRulesOf(side, document);
-  const place = useMemo(() => ({ quote, home }), [quote, home]);
+  const namingRules = useMemo(() => ({ quote, home }), [quote, home]);
   const chosen = useMemo(
-    () => new TableSelection(Array.isArray(value) ? value.map(scalar) : [], place),
-    [value, place],
+    () => new TableSelection(Array.isArray(value) ? value.map(scalar) : [], namingRules),
+    [value, namingRules],
   );
   const set = (next: readonly string[]) => onChange(next.length === 0 ? undefined : [...next]);
   const by = (row: Row) => {
@@ -38,8 +38,8 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
     set(table ? chosen.toggled(table) : chosen.toggledAll(schema));
   };
   const tickAll = (found: readonly Dataset[]) => {
-    const fresh = found.filter((table) => chosen.by(table) === undefined);
-    const added = fresh.flatMap((table) => new TableSelection([], place).toggled(table));
+    const unselected = found.filter((table) => chosen.by(table) === undefined);
+    const added = unselected.flatMap((table) => new TableSelection([], namingRules).toggled(table));
     set([...chosen.entries, ...added]);
   };
   const datasets = listing.query.data;
@@ -49,7 +49,7 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
         <SelectedTables
           pointer={props.pointer}
           chosen={chosen}
-          place={place}
+          place={namingRules}
           datasets={datasets}
           asked={side === "sources" ? listing.asked : undefined}
           readOnly={readOnly}

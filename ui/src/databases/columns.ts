@@ -15,13 +15,13 @@ export interface ColumnEntry {
  * the source's type.
  */
 function entryOf(source: Column, to: string, target: readonly Column[]): ColumnEntry {
-  const there = target.find((column) => column.name === to);
-  const isKey = (there ?? source).key === true;
+  const targetColumn = target.find((column) => column.name === to);
+  const isKey = (targetColumn ?? source).key === true;
   return {
     source_field: source.name,
     target_column: to,
     ...(isKey ? { is_primary_key: true as const } : {}),
-    ...(there === undefined && source.native ? { data_type: source.native } : {}),
+    ...(targetColumn === undefined && source.native ? { data_type: source.native } : {}),
   };
 }
 
@@ -46,7 +46,7 @@ export function remapColumn(
   to: string | undefined,
   target: readonly Column[],
 ): Json[] {
-  const at = entries.findIndex((each) => isOf(each, source.name));
-  const fresh = to === undefined ? [] : [entryOf(source, to, target) as unknown as Json];
-  return at === -1 ? [...entries, ...fresh] : entries.toSpliced(at, 1, ...fresh);
+  const index = entries.findIndex((each) => isOf(each, source.name));
+  const replacement = to === undefined ? [] : [entryOf(source, to, target) as unknown as Json];
+  return index === -1 ? [...entries, ...replacement] : entries.toSpliced(index, 1, ...replacement);
 }

@@ -23,9 +23,9 @@ export function suggestMatches(source: readonly Column[], target: readonly Colum
   for (const { name } of source) if (free.delete(name)) found.set(name, name);
   for (const { name } of source) {
     if (found.has(name)) continue;
-    const alike = [...free].filter((each) => normalizeName(each) === normalizeName(name));
-    const [only] = alike;
-    if (only === undefined || alike.length > 1) continue;
+    const similar = [...free].filter((each) => normalizeName(each) === normalizeName(name));
+    const [only] = similar;
+    if (only === undefined || similar.length > 1) continue;
     free.delete(only);
     found.set(name, only);
   }

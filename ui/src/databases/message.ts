@@ -7,7 +7,7 @@ export interface IncomingMessage {
   readonly fields: ReadonlyMap<string, string>;
   /** The element below the table picker, once mounted, where the column mapping is rendered. */
   readonly place: HTMLElement | null;
-  readonly setPlace: (place: HTMLElement | null) => void;
+  readonly setPlace: (element: HTMLElement | null) => void;
 }
 
 export const IncomingMessageContext = createContext<IncomingMessage | undefined>(undefined);
@@ -25,7 +25,7 @@ function kindOf(json: string): string {
   if (json === "true" || json === "false") return "boolean";
   if (/^-?\d+$/.test(json)) return "integer";
   if (/^-?\d/.test(json)) return "decimal";
-  return TEXTS.find(([, looks]) => looks.test(json))?.[0] ?? (/^[[{]/.test(json) ? "json" : "text");
+  return TEXTS.find(([, pattern]) => pattern.test(json))?.[0] ?? (/^[[{]/.test(json) ? "json" : "text");
 }
 
 /** Treats a message's fields as columns. */

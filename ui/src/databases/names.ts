@@ -25,8 +25,8 @@ export const allOf = (schema: string, quote: Quote) =>
 export function readName(text: string, quote: Quote): TableName | undefined {
   const part = quote === '"' ? /"((?:[^"]|"")+)"|([^."]+)/y : /`((?:[^`]|``)+)`|([^.`]+)/y;
   const parts: { readonly name: string; readonly isAll: boolean }[] = [];
-  for (let at = 0; at <= text.length; at = part.lastIndex + 1) {
-    part.lastIndex = at;
+  for (let offset = 0; offset <= text.length; offset = part.lastIndex + 1) {
+    part.lastIndex = offset;
     const found = part.exec(text);
     if (!found) return undefined;
     const [, quoted, plain = ""] = found;

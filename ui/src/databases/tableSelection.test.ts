@@ -41,21 +41,21 @@ test("selecting a schema replaces its individual tables", () => {
 });
 
 test("reports entries missing from the server", () => {
-  const there = [table("public", "orders"), table("shop", "items")];
-  const catalog = new Catalog(there, POSTGRES);
+  const tables = [table("public", "orders"), table("shop", "items")];
+  const catalog = new Catalog(tables, POSTGRES);
   const entries = ["orders", "public.lines", "shop.*", "crm.*", "items"];
   expect(entries.filter((entry) => !catalog.has(entry))).toEqual(["public.lines", "crm.*", "items"]);
-  const anywhere = new Catalog(there, MYSQL);
-  expect([anywhere.find("items"), anywhere.find("lines")]).toEqual([there[1], undefined]);
+  const anywhere = new Catalog(tables, MYSQL);
+  expect([anywhere.find("items"), anywhere.find("lines")]).toEqual([tables[1], undefined]);
 });
 
 test("searches and selects thousands of tables quickly", () => {
-  const there = Array.from({ length: 5_000 }, (_, at) => table(`s${at % 7}`, `table_${at}`));
-  const names = there.map((each) => formatTableName(each, '"'));
+  const tables = Array.from({ length: 5_000 }, (_, index) => table(`s${index % 7}`, `table_${index}`));
+  const names = tables.map((each) => formatTableName(each, '"'));
   const chosen = new TableSelection(names, POSTGRES);
-  expect(there.every((each) => chosen.by(each) === "name")).toBe(true);
-  const catalog = new Catalog(there, POSTGRES);
-  expect(names.map((name) => catalog.find(name))).toEqual(there);
+  expect(tables.every((each) => chosen.by(each) === "name")).toBe(true);
+  const catalog = new Catalog(tables, POSTGRES);
+  expect(names.map((name) => catalog.find(name))).toEqual(tables);
 });
 
 test("resolves placeholders in a table name", () => {

@@ -22,11 +22,11 @@ export class TableSelection {
 
   constructor(
     readonly entries: readonly string[],
-    private readonly place: NamingRules,
+    private readonly namingRules: NamingRules,
   ) {
     for (const entry of entries) {
-      const name = readName(entry, place.quote);
-      if (name?.table !== undefined) this.names.add(keyOf(name.schema ?? place.home, name.table));
+      const name = readName(entry, namingRules.quote);
+      if (name?.table !== undefined) this.names.add(keyOf(name.schema ?? namingRules.home, name.table));
       else if (name?.schema !== undefined) this.schemas.add(name.schema);
     }
   }
@@ -44,18 +44,18 @@ export class TableSelection {
 
   /** Returns the list with a table added, or removed under all its names. Other entries are preserved. */
   toggled(table: Table): string[] {
-    if (this.by(table) !== "name") return [...this.entries, formatTableName(table, this.place.quote)];
-    return this.entries.filter((entry) => new TableSelection([entry], this.place).by(table) !== "name");
+    if (this.by(table) !== "name") return [...this.entries, formatTableName(table, this.namingRules.quote)];
+    return this.entries.filter((entry) => new TableSelection([entry], this.namingRules).by(table) !== "name");
   }
 
   /** Returns the list with a whole schema added in place of its individual tables, or removed. */
   toggledAll(schema: string): string[] {
     const isOf = (entry: string) => {
-      const name = readName(entry, this.place.quote);
-      return name !== undefined && (name.schema ?? this.place.home) === schema;
+      const name = readName(entry, this.namingRules.quote);
+      return name !== undefined && (name.schema ?? this.namingRules.home) === schema;
     };
     const others = this.entries.filter((entry) => !isOf(entry));
-    if (!this.all(schema)) return [...others, allOf(schema, this.place.quote)];
+    if (!this.all(schema)) return [...others, allOf(schema, this.namingRules.quote)];
     return this.entries.filter((entry) => entry !== "" && !(isOf(entry) && entry.endsWith(".*")));
   }
 }
@@ -67,7 +67,7 @@ export class Catalog<T extends Table> {
 
   constructor(
     tables: readonly T[],
-    private readonly place: NamingRules,
+    private readonly namingRules: NamingRules,
   ) {
     for (const table of tables) {
       this.schemas.add(table.schema);
@@ -80,15 +80,15 @@ export class Catalog<T extends Table> {
 
   /** The table that an entry refers to. */
   find(entry: string): T | undefined {
-    const name = readName(entry, this.place.quote);
+    const name = readName(entry, this.namingRules.quote);
     return name?.table === undefined
       ? undefined
-      : this.tables.get(keyOf(name.schema ?? this.place.home, name.table));
+      : this.tables.get(keyOf(name.schema ?? this.namingRules.home, name.table));
   }
 
   /** Whether an entry refers to something that exists. */
   has(entry: string): boolean {
-    const name = readName(entry, this.place.quote);
+    const name = readName(entry, this.namingRules.quote);
     const isSchema = name?.schema !== undefined && name.table === undefined;
     return isSchema ? this.schemas.has(name.schema) : this.find(entry) !== undefined;
   }

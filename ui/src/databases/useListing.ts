@@ -8,24 +8,24 @@ import { discoveryConfigOf, hasAddress } from "./discoveryConfig";
 /** Lists a connection's tables on request only, so that an incomplete form never contacts a server. */
 export function useListing(side: Side, document: JsonObject) {
   const now = printExact(discoveryConfigOf(side, document));
-  const [asked, setAsked] = useState<string>();
+  const [submittedConfig, setSubmittedConfig] = useState<string>();
   const query = useQuery({
-    queryKey: ["discovery", side, asked],
-    queryFn: () => listDatasets(side, parseExact(asked ?? "") as JsonObject),
-    enabled: asked !== undefined,
+    queryKey: ["discovery", side, submittedConfig],
+    queryFn: () => listDatasets(side, parseExact(submittedConfig ?? "") as JsonObject),
+    enabled: submittedConfig !== undefined,
     retry: false,
     staleTime: Infinity,
   });
   return {
     query,
     /** The configuration that the list was loaded with. */
-    asked,
+    asked: submittedConfig,
     isFilled: hasAddress(document),
     /** The configuration has changed since then. */
-    isStale: asked !== undefined && asked !== now,
+    isStale: submittedConfig !== undefined && submittedConfig !== now,
     ask: () => {
-      if (asked === now) void query.refetch();
-      else setAsked(now);
+      if (submittedConfig === now) void query.refetch();
+      else setSubmittedConfig(now);
     },
   };
 }

@@ -17,13 +17,13 @@ function said(value: JsonObject): string {
   return found;
 }
 
-function compare(what: string, before: readonly JsonObject[], after: readonly JsonObject[]): string[] {
+function compare(noun: string, before: readonly JsonObject[], after: readonly JsonObject[]): string[] {
   const byId = (all: readonly JsonObject[]) => new Map(all.map((each) => [scalar(each["id"]), said(each)]));
   const [old, now] = [byId(before), byId(after)];
   return [...new Set([...old.keys(), ...now.keys()])].flatMap((id) => {
-    if (!old.has(id)) return [text.added(what, id)];
-    if (!now.has(id)) return [text.removed(what, id)];
-    return old.get(id) === now.get(id) ? [] : [text.changed(what, id)];
+    if (!old.has(id)) return [text.added(noun, id)];
+    if (!now.has(id)) return [text.removed(noun, id)];
+    return old.get(id) === now.get(id) ? [] : [text.changed(noun, id)];
   });
 }
 
@@ -31,12 +31,13 @@ const notesOf = ({ notes }: JsonObject) => (Array.isArray(notes) ? notes.filter(
 
 /** Counts the nodes whose position changed. */
 function moved(before: Graph, after: Graph): number {
-  const place = (node: GraphNode) => {
+  const positionKey = (node: GraphNode) => {
     const { x, y } = positionOf(node) ?? {};
     return `${x ?? "–"}/${y ?? "–"}`;
   };
-  const places = new Map(before.nodes.map((node) => [node.id, place(node)]));
-  return after.nodes.filter((node) => (places.get(node.id) ?? place(node)) !== place(node)).length;
+  const positions = new Map(before.nodes.map((node) => [node.id, positionKey(node)]));
+  return after.nodes.filter((node) => (positions.get(node.id) ?? positionKey(node)) !== positionKey(node))
+    .length;
 }
 
 /** Describes each difference between two workflow documents. */
@@ -48,12 +49,12 @@ export function differences(before: JsonObject, after: JsonObject): string[] {
     const [was, is] = [before, after].map((each) => JSON.stringify(each[name]));
     return was !== is;
   });
-  const places = moved(old, now);
+  const movedCount = moved(old, now);
   return [
     ...compare(text.node, old.nodes, now.nodes),
     ...compare(text.edge, old.edges, now.edges),
     ...compare(text.note, notesOf(before), notesOf(after)),
     ...settings.map((name) => text.changed(text.setting, name)),
-    ...(places > 0 ? [text.moved(places)] : []),
+    ...(movedCount > 0 ? [text.moved(movedCount)] : []),
   ];
 }

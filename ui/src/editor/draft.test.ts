@@ -41,7 +41,7 @@ test("undo restores the same node objects, including auto-positioned ones", () =
   const seen = () => positionedGraphOf(draft.getState().document);
   const before = seen();
   draft.getState().edit(onGraph((graph) => move(graph, new Map([["b", { x: 9, y: 9 }]]))));
-  expect(seen().nodes.map((node, at) => node === before.nodes[at])).toEqual([true, false, true]);
+  expect(seen().nodes.map((node, index) => node === before.nodes[index])).toEqual([true, false, true]);
   expect(seen().edges[0]).toBe(before.edges[0]);
   draft.temporal.getState().undo();
   expect(seen()).toBe(before);

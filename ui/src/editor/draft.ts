@@ -58,7 +58,7 @@ export function draftOf(document: JsonObject) {
         },
       }),
       {
-        partialize: ({ document: kept }) => ({ document: kept }),
+        partialize: ({ document: snapshot }) => ({ document: snapshot }),
         equality: (one, other) => one.document === other.document,
         limit: 1000,
       },

@@ -29,14 +29,14 @@ export function governanceOf(document: JsonObject): Governance {
 export function withGovernance(document: JsonObject, next: Governance): JsonObject {
   const { type, schema, version, message, drift } = next;
   const isNamed = type === "registry";
-  const said = type === "" ? {} : { schema_message: message, schema_drift: drift };
+  const schemaOptions = type === "" ? {} : { schema_message: message, schema_drift: drift };
   const text = isNamed ? `${REGISTRY}${schema}${version === "" ? "" : `@${version}`}` : schema;
   const members = Object.entries({
     schema_type: isNamed ? "" : type,
     schema: type === "" ? "" : text,
     schema_message: "",
     schema_drift: "",
-    ...said,
+    ...schemaOptions,
   });
   return members.reduce(
     (changed, [name, value]) => withMember(changed, name, value === "" ? undefined : value),

@@ -52,7 +52,7 @@ export function graphOf(document: JsonObject): Graph {
 /** Entries that are not valid nodes or edges and cannot be rendered. */
 export function invalidEntries(document: JsonObject): string[] {
   const below = (name: "nodes" | "edges", fits: (value: Json) => boolean) =>
-    list(document[name]).flatMap((value, at) => (fits(value) ? [] : [`/${name}/${at}`]));
+    list(document[name]).flatMap((value, index) => (fits(value) ? [] : [`/${name}/${index}`]));
   return [...below("nodes", isNode), ...below("edges", (value) => isEdge(named(value)))];
 }
 
@@ -177,14 +177,14 @@ export function connectionErrors(graph: Graph, wire: Omit<Wire, "to">): Readonly
 export function downstreamOf(graph: Graph, id: string): ReadonlySet<string> {
   const next = new Map<string, string[]>();
   for (const edge of graph.edges) {
-    const known = next.get(edge.source_id);
-    if (known) known.push(edge.target_id);
+    const existing = next.get(edge.source_id);
+    if (existing) existing.push(edge.target_id);
     else next.set(edge.source_id, [edge.target_id]);
   }
   const open = [id];
   const found = new Set<string>();
-  for (let at = open.pop(); at !== undefined; at = open.pop()) {
-    for (const each of next.get(at) ?? []) {
+  for (let nodeId = open.pop(); nodeId !== undefined; nodeId = open.pop()) {
+    for (const each of next.get(nodeId) ?? []) {
       if (found.has(each)) continue;
       found.add(each);
       open.push(each);
@@ -222,8 +222,8 @@ function unnamedAt(node: GraphNode, cut: readonly string[], left: readonly strin
   if (node.type !== "join" || !isObject(config) || cut.length === 0) return node;
   const isGone = (name: string, from: string) =>
     SIDES.some((side) => side === name) && cut.includes(from) && !left.includes(from);
-  const kept = Object.entries(config).filter(([name, value]) => !isGone(name, scalar(value)));
-  return { ...node, config: Object.fromEntries(kept) };
+  const entries = Object.entries(config).filter(([name, value]) => !isGone(name, scalar(value)));
+  return { ...node, config: Object.fromEntries(entries) };
 }
 
 /** Adds an edge. */
@@ -248,8 +248,8 @@ export function add(graph: Graph, node: NewNode, after?: Omit<Wire, "to">): { gr
     graph.nodes.map((each) => each.id),
     node.id ?? node.type,
   );
-  const grown = { ...graph, nodes: [...graph.nodes, { ...node, id }] };
-  return { graph: after ? connect(grown, { ...after, to: id }) : grown, id };
+  const updated = { ...graph, nodes: [...graph.nodes, { ...node, id }] };
+  return { graph: after ? connect(updated, { ...after, to: id }) : updated, id };
 }
 
 /** Inserts a node on an edge, connecting the edge's target to the node's first branch. */
@@ -257,17 +257,17 @@ export function insert(graph: Graph, edgeId: string, node: NewNode): { graph: Gr
   const edge = graph.edges.find((each) => each.id === edgeId);
   if (!edge) return add(graph, node);
   const cut = remove(graph, new Set(), new Set([edgeId]));
-  const grown = add(cut, node, { from: edge.source_id, branch: branchOf(edge) });
-  const [branch] = branches({ ...node, id: grown.id });
-  return { ...grown, graph: connect(grown.graph, { from: grown.id, to: edge.target_id, branch }) };
+  const updated = add(cut, node, { from: edge.source_id, branch: branchOf(edge) });
+  const [branch] = branches({ ...node, id: updated.id });
+  return { ...updated, graph: connect(updated.graph, { from: updated.id, to: edge.target_id, branch }) };
 }
 
 /** Removes nodes and edges, including edges that would be left dangling. */
 export function remove(graph: Graph, nodes: ReadonlySet<string>, edges: ReadonlySet<string>): Graph {
-  const stays = (edge: GraphEdge) =>
+  const isRetained = (edge: GraphEdge) =>
     !edges.has(edge.id) && !nodes.has(edge.source_id) && !nodes.has(edge.target_id);
-  const left = graph.edges.filter(stays);
-  const cut = graph.edges.filter((edge) => !stays(edge));
+  const left = graph.edges.filter(isRetained);
+  const cut = graph.edges.filter((edge) => !isRetained(edge));
   return {
     nodes: graph.nodes
       .filter((node) => !nodes.has(node.id))
@@ -309,20 +309,21 @@ export function subgraph(graph: Graph, ids: ReadonlySet<string>): Graph {
 /** Pastes a subgraph under new IDs. Returns the graph and those IDs. */
 export function paste(graph: Graph, copied: Graph): { graph: Graph; ids: ReadonlySet<string> } {
   const renamed = new Map<string, string>();
-  let grown = graph;
+  let updated = graph;
   for (const node of copied.nodes) {
-    const added = add(grown, node);
-    grown = added.graph;
+    const added = add(updated, node);
+    updated = added.graph;
     renamed.set(node.id, added.id);
   }
   const ids = new Set(renamed.values());
-  grown = {
-    ...grown,
-    nodes: grown.nodes.map((node) => (ids.has(node.id) ? renamedAt(node, renamed) : node)),
+  updated = {
+    ...updated,
+    nodes: updated.nodes.map((node) => (ids.has(node.id) ? renamedAt(node, renamed) : node)),
   };
   for (const edge of copied.edges) {
     const [from, to] = [renamed.get(edge.source_id), renamed.get(edge.target_id)];
-    if (from !== undefined && to !== undefined) grown = connect(grown, { from, to, branch: branchOf(edge) });
+    if (from !== undefined && to !== undefined)
+      updated = connect(updated, { from, to, branch: branchOf(edge) });
   }
-  return { graph: grown, ids };
+  return { graph: updated, ids };
 }

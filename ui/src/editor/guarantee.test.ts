@@ -29,43 +29,49 @@ const connector = (promises: unknown): Schemas["Connector"] => ({
   example: {},
   promises,
 });
-const known: Record<string, Schemas["Connector"]> = {
+const connectorsById: Record<string, Schemas["Connector"]> = {
   in: connector({ rereadable: false }),
   pg: connector({ repeats: "transactional", confirms: "durable" }),
   web: connector({ repeats: "at_least_once", confirms: "accepted" }),
 };
 
 function promised(over: Partial<GuaranteeInput> = {}): GuaranteeInput {
-  return { graph, acknowledge: undefined, buffer: undefined, connectorOf: (id) => known[id], ...over };
+  return {
+    graph,
+    acknowledge: undefined,
+    buffer: undefined,
+    connectorOf: (id) => connectorsById[id],
+    ...over,
+  };
 }
 
-const of = (id: string, over?: Partial<GuaranteeInput>) => guarantees(promised(over)).get(id);
+const guaranteeOf = (id: string, over?: Partial<GuaranteeInput>) => guarantees(promised(over)).get(id);
 
 test("a push source with a file buffer defaults to durable", () => {
   expect([level(promised()), level(promised({ buffer: "ring" }))]).toEqual(["durable", "delivered"]);
   expect(level(promised({ buffer: "nats" }))).toBe("replicated");
-  expect(of("a")?.short).toBe("durable");
-  expect(of("a", { acknowledge: "delivered" })?.short).toBe("delivered");
+  expect(guaranteeOf("a")?.short).toBe("durable");
+  expect(guaranteeOf("a", { acknowledge: "delivered" })?.short).toBe("delivered");
 });
 
 test("an edge has the guarantee of its downstream sinks", () => {
-  expect([of("b")?.short, of("c")?.short]).toEqual(["effectively once", "at least once"]);
+  expect([guaranteeOf("b")?.short, guaranteeOf("c")?.short]).toEqual(["effectively once", "at least once"]);
 });
 
 test("an unmet requirement names the sink and the missing guarantee", () => {
   const require = { repeats: "idempotent" };
-  expect([of("b", { require })?.refused, of("c", { require })?.refused]).toEqual([
+  expect([guaranteeOf("b", { require })?.refused, guaranteeOf("c", { require })?.refused]).toEqual([
     undefined,
     "web: requires idempotent, but provides at_least_once",
   ]);
-  expect(of("a", { require })?.refused).toContain("web");
-  expect(of("c", { require: { confirms: "durable" } })?.refused).toContain("requires durable");
+  expect(guaranteeOf("a", { require })?.refused).toContain("web");
+  expect(guaranteeOf("c", { require: { confirms: "durable" } })?.refused).toContain("requires durable");
 });
 
 test("flags an edge that reaches no sink", () => {
-  expect(of("d")?.short).toBe("no sink");
+  expect(guaranteeOf("d")?.short).toBe("no sink");
 });
 
 test("an unknown guarantee is not claimed", () => {
-  expect(of("b", { connectorOf: () => undefined })?.short).toBe("–");
+  expect(guaranteeOf("b", { connectorOf: () => undefined })?.short).toBe("–");
 });

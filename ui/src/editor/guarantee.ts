@@ -49,8 +49,8 @@ export function level({ graph, acknowledge, buffer, connectorOf }: GuaranteeInpu
 }
 
 /** The weakest of several guarantees; `undefined` if any is unknown. */
-function least<T extends string>(order: readonly T[], given: readonly unknown[]): T | undefined {
-  const ranks = given.map((each) => order.findIndex((known) => known === each));
+function least<T extends string>(order: readonly T[], values: readonly unknown[]): T | undefined {
+  const ranks = values.map((each) => order.findIndex((candidate) => candidate === each));
   return ranks.includes(-1) ? undefined : order[Math.min(...ranks)];
 }
 
@@ -58,22 +58,22 @@ function least<T extends string>(order: readonly T[], given: readonly unknown[])
  * Computes each edge's guarantee: the acknowledgment level before the log, and the duplicate handling after
  * it. An edge is as strong as its weakest downstream sink.
  */
-export function guarantees(promised: GuaranteeInput): ReadonlyMap<string, Guarantee> {
-  const { graph } = promised;
+export function guarantees(guaranteeInput: GuaranteeInput): ReadonlyMap<string, Guarantee> {
+  const { graph } = guaranteeInput;
   const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
-  const told = text.level[level(promised) === "durable" ? "durable" : "delivered"];
+  const levelText = text.level[level(guaranteeInput) === "durable" ? "durable" : "delivered"];
   const sinks = sinksBehind(graph);
-  const known = new Map<string, Guarantee>();
+  const guaranteesById = new Map<string, Guarantee>();
   const ofTarget = (id: string) => {
-    const found = known.get(id) ?? given(promised, sinks.get(id) ?? []);
-    known.set(id, found);
+    const found = guaranteesById.get(id) ?? given(guaranteeInput, sinks.get(id) ?? []);
+    guaranteesById.set(id, found);
     return found;
   };
   return new Map(
     graph.edges.map((edge) => {
       const below = ofTarget(edge.target_id);
       const first = types.get(edge.source_id) === "source";
-      return [edge.id, first ? { ...below, ...told } : below];
+      return [edge.id, first ? { ...below, ...levelText } : below];
     }),
   );
 }
@@ -84,8 +84,8 @@ function sinksBehind({ nodes, edges }: Graph): ReadonlyMap<string, readonly stri
   const found = new Map<string, string[]>();
   for (const { id: sink } of nodes.filter((node) => node.type === "sink")) {
     for (const id of new Set([sink, ...downstreamOf({ nodes, edges: back }, sink)])) {
-      const known = found.get(id);
-      if (known) known.push(sink);
+      const existing = found.get(id);
+      if (existing) existing.push(sink);
       else found.set(id, [sink]);
     }
   }
@@ -101,11 +101,11 @@ function given({ connectorOf, require }: GuaranteeInput, sinks: readonly string[
   );
   if (repeats === undefined) return text.unknown;
   const weak = sinks.flatMap((sink) => {
-    const lacks = lacking(connectorOf(sink), require);
-    return lacks === undefined ? [] : [`${sink}: ${lacks}`];
+    const shortfall = lacking(connectorOf(sink), require);
+    return shortfall === undefined ? [] : [`${sink}: ${shortfall}`];
   });
-  const said = text.repeats[repeats];
-  return weak.length > 0 ? { ...said, refused: weak.join("; ") } : said;
+  const repeatsText = text.repeats[repeats];
+  return weak.length > 0 ? { ...repeatsText, refused: weak.join("; ") } : repeatsText;
 }
 
 /** The required guarantee that a connector fails to provide. */
@@ -113,10 +113,10 @@ function lacking(
   connector: Connector | undefined,
   required: RequiredGuarantee | undefined,
 ): string | undefined {
-  const short = (order: readonly string[], name: "repeats" | "confirms") => {
+  const requiredValue = (provided: readonly string[], name: "repeats" | "confirms") => {
     const [wanted, given] = [required?.[name], promise(connector, name)];
     if (wanted === undefined || typeof given !== "string") return undefined;
-    return order.indexOf(given) < order.indexOf(wanted) ? text.lacks(wanted, given) : undefined;
+    return provided.indexOf(given) < provided.indexOf(wanted) ? text.lacks(wanted, given) : undefined;
   };
-  return short(REPEATS, "repeats") ?? short(CONFIRMS, "confirms");
+  return requiredValue(REPEATS, "repeats") ?? requiredValue(CONFIRMS, "confirms");
 }

@@ -97,10 +97,10 @@ export function fits(
 /** The items that match every word, with title prefix matches first. */
 export function searchKinds(kinds: readonly PaletteItem[], typed: string): readonly PaletteItem[] {
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
-  const said = ({ title, sentence, key }: PaletteItem) => `${title} ${key} ${sentence}`.toLowerCase();
+  const searchText = ({ title, sentence, key }: PaletteItem) => `${title} ${key} ${sentence}`.toLowerCase();
   const [first = ""] = words;
   const rank = (kind: PaletteItem) => (kind.title.toLowerCase().startsWith(first) ? 0 : 1);
   return kinds
-    .filter((kind) => words.every((word) => said(kind).includes(word)))
+    .filter((kind) => words.every((word) => searchText(kind).includes(word)))
     .toSorted((a, b) => rank(a) - rank(b));
 }

@@ -23,20 +23,20 @@ test("lays out unpositioned nodes in edge order", () => {
 });
 
 test("keeps existing positions and places a new node after its upstream node", () => {
-  const own = { ...graph, nodes: graph.nodes.map((node, at) => ({ ...node, x: at * 500, y: 7 })) };
+  const own = { ...graph, nodes: graph.nodes.map((node, index) => ({ ...node, x: index * 500, y: 7 })) };
   expect(withPositions(own)).toBe(own);
-  const there = withPositions(add(own, { type: "mapping" }, { from: "a" }).graph);
-  expect(xs(there).slice(0, 3)).toEqual([0, 500, 1000]);
-  const [, , , fresh = 0] = xs(there);
-  expect(fresh).toBeGreaterThan(216);
+  const positioned = withPositions(add(own, { type: "mapping" }, { from: "a" }).graph);
+  expect(xs(positioned).slice(0, 3)).toEqual([0, 500, 1000]);
+  const [, , , addedX = 0] = xs(positioned);
+  expect(addedX).toBeGreaterThan(216);
 });
 
 test("inserting a node shifts only downstream nodes", () => {
   const tight = autoLayout(graph);
-  const grown = insert(tight, "bc", { type: "mapping" });
-  const [a = 0, b = 0, c = 0, fresh = 0] = xs(positionInserted(grown.graph, grown.id));
+  const updated = insert(tight, "bc", { type: "mapping" });
+  const [a = 0, b = 0, c = 0, addedX = 0] = xs(positionInserted(updated.graph, updated.id));
   expect([a, b]).toEqual(xs(tight).slice(0, 2));
-  expect(c - fresh).toBeGreaterThan(216);
+  expect(c - addedX).toBeGreaterThan(216);
 });
 
 test("a condition's true branch is placed above its false branch", () => {

@@ -21,19 +21,19 @@ export interface CanvasPosition {
 export function positionOf(node: GraphNode): CanvasPosition | undefined {
   const [x, y] = [node["x"], node["y"]];
   if (x == null || y == null) return undefined;
-  const place = { x: Number(x), y: Number(y) };
-  return Number.isFinite(place.x) && Number.isFinite(place.y) ? place : undefined;
+  const position = { x: Number(x), y: Number(y) };
+  return Number.isFinite(position.x) && Number.isFinite(position.y) ? position : undefined;
 }
 
 const snapped = (value: number) => Math.round(value / GRID) * GRID;
 
 /** Moves nodes. */
-export function move(graph: Graph, places: ReadonlyMap<string, CanvasPosition>): Graph {
+export function move(graph: Graph, positions: ReadonlyMap<string, CanvasPosition>): Graph {
   return {
     ...graph,
     nodes: graph.nodes.map((node) => {
-      const place = places.get(node.id);
-      return place ? { ...node, x: Math.round(place.x), y: Math.round(place.y) } : node;
+      const position = positions.get(node.id);
+      return position ? { ...node, x: Math.round(position.x), y: Math.round(position.y) } : node;
     }),
   };
 }
@@ -61,24 +61,24 @@ export function autoLayout(graph: Graph): Graph {
   for (const node of graph.nodes) plan.setNode(node.id, { width: NODE_WIDTH, height: NODE_HEIGHT });
   for (const edge of graph.edges) plan.setEdge(edge.source_id, edge.target_id);
   dagre.layout(plan, { constraints: branchesInOrder(graph) });
-  const places = new Map(
+  const positions = new Map(
     graph.nodes.map((node) => {
       const { x, y } = plan.node(node.id) as CanvasPosition;
       return [node.id, { x: snapped(x - NODE_WIDTH / 2), y: snapped(y - NODE_HEIGHT / 2) }] as const;
     }),
   );
-  return move(graph, places);
+  return move(graph, positions);
 }
 
 /** The first free position at or below the preferred one. */
-function freePlace(wanted: CanvasPosition, taken: readonly CanvasPosition[]): CanvasPosition {
+function freePlace(preferred: CanvasPosition, taken: readonly CanvasPosition[]): CanvasPosition {
   const touches = (one: CanvasPosition, other: CanvasPosition) =>
     Math.abs(one.x - other.x) < NODE_WIDTH && Math.abs(one.y - other.y) < NODE_HEIGHT + GRID;
-  let place = wanted;
-  while (taken.some((other) => touches(place, other))) {
-    place = { ...place, y: place.y + NODE_HEIGHT + BELOW };
+  let position = preferred;
+  while (taken.some((other) => touches(position, other))) {
+    position = { ...position, y: position.y + NODE_HEIGHT + BELOW };
   }
-  return place;
+  return position;
 }
 
 /**
@@ -86,41 +86,43 @@ function freePlace(wanted: CanvasPosition, taken: readonly CanvasPosition[]): Ca
  * placed after its upstream node.
  */
 export function withPositions(graph: Graph): Graph {
-  const known = new Map<string, CanvasPosition>();
+  const positions = new Map<string, CanvasPosition>();
   for (const node of graph.nodes) {
-    const place = positionOf(node);
-    if (place) known.set(node.id, place);
+    const position = positionOf(node);
+    if (position) positions.set(node.id, position);
   }
-  const all = known.size === graph.nodes.length;
-  const distinct = new Set([...known.values()].map(({ x, y }) => `${x}/${y}`)).size;
+  const all = positions.size === graph.nodes.length;
+  const distinct = new Set([...positions.values()].map(({ x, y }) => `${x}/${y}`)).size;
   // Handwritten and generated documents have no positions, or have every node at (0, 0).
   if (graph.nodes.length > 1 && (distinct === 0 || (all && distinct === 1))) return autoLayout(graph);
   if (all) return graph;
   const missing = new Map<string, CanvasPosition>();
-  for (const { id } of graph.nodes.filter((node) => !known.has(node.id))) {
-    const before = graph.edges.find((edge) => edge.target_id === id && known.has(edge.source_id));
-    const from = before && known.get(before.source_id);
-    const wanted = from ? { x: from.x + NODE_WIDTH + BESIDE, y: from.y } : { x: 0, y: 0 };
-    const place = freePlace(wanted, [...known.values()]);
-    known.set(id, place);
-    missing.set(id, place);
+  for (const { id } of graph.nodes.filter((node) => !positions.has(node.id))) {
+    const before = graph.edges.find((edge) => edge.target_id === id && positions.has(edge.source_id));
+    const from = before && positions.get(before.source_id);
+    const preferred = from ? { x: from.x + NODE_WIDTH + BESIDE, y: from.y } : { x: 0, y: 0 };
+    const position = freePlace(preferred, [...positions.values()]);
+    positions.set(id, position);
+    missing.set(id, position);
   }
   return move(graph, missing);
 }
 
 /** Positions a node inserted on an edge, and shifts downstream nodes out of its way. */
 export function positionInserted(graph: Graph, id: string): Graph {
-  const places = new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
-  const at = (ends: readonly string[]) => ends.flatMap((end) => places.get(end) ?? []);
-  const [before] = at(graph.edges.flatMap((edge) => (edge.target_id === id ? [edge.source_id] : [])));
-  const next = at(graph.edges.flatMap((edge) => (edge.source_id === id ? [edge.target_id] : [])));
+  const positions = new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
+  const positionsOf = (ends: readonly string[]) => ends.flatMap((end) => positions.get(end) ?? []);
+  const [before] = positionsOf(
+    graph.edges.flatMap((edge) => (edge.target_id === id ? [edge.source_id] : [])),
+  );
+  const next = positionsOf(graph.edges.flatMap((edge) => (edge.source_id === id ? [edge.target_id] : [])));
   if (!before) return withPositions(graph);
-  const place = { x: before.x + NODE_WIDTH + BESIDE, y: before.y };
-  const lacks = place.x + NODE_WIDTH + BESIDE - Math.min(...next.map(({ x }) => x));
-  const moved = new Map([[id, place]]);
-  for (const each of lacks > 0 ? downstreamOf(graph, id) : []) {
-    const old = places.get(each);
-    if (old) moved.set(each, { x: old.x + lacks, y: old.y });
+  const position = { x: before.x + NODE_WIDTH + BESIDE, y: before.y };
+  const shortfall = position.x + NODE_WIDTH + BESIDE - Math.min(...next.map(({ x }) => x));
+  const moved = new Map([[id, position]]);
+  for (const each of shortfall > 0 ? downstreamOf(graph, id) : []) {
+    const old = positions.get(each);
+    if (old) moved.set(each, { x: old.x + shortfall, y: old.y });
   }
   return move(graph, moved);
 }
@@ -131,9 +133,9 @@ export function moveBelow(part: Graph, graph: Graph): Graph {
   const own = withPositions(part);
   const free = Math.max(...heights(withPositions(graph)), -NODE_HEIGHT - BELOW) + NODE_HEIGHT + BELOW;
   const lower = free - Math.min(...heights(own));
-  const places = own.nodes.flatMap((node) => {
-    const place = positionOf(node);
-    return place ? [[node.id, { x: place.x, y: place.y + lower }] as const] : [];
+  const positions = own.nodes.flatMap((node) => {
+    const position = positionOf(node);
+    return position ? [[node.id, { x: position.x, y: position.y + lower }] as const] : [];
   });
-  return move(own, new Map(places));
+  return move(own, new Map(positions));
 }

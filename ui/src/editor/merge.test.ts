@@ -11,10 +11,10 @@ const base = {
 };
 
 test("merges changes to different paths", () => {
-  const mine = { ...base, max_retries: 5, nodes: [...base.nodes, node("mine")] };
+  const ours = { ...base, max_retries: 5, nodes: [...base.nodes, node("mine")] };
   const changed = node("b", { config: { where: "y", keep: true } });
   const theirs = { ...base, nodes: [node("a", { x: 7 }), changed, node("c"), node("theirs")] };
-  const { document, clashes } = mergeDocuments(base, mine, theirs);
+  const { document, clashes } = mergeDocuments(base, ours, theirs);
   expect(clashes).toEqual([]);
   expect(document["max_retries"]).toBe(5);
   expect(document["nodes"]).toEqual([node("a", { x: 7 }), changed, node("c"), node("theirs"), node("mine")]);
@@ -22,28 +22,28 @@ test("merges changes to different paths", () => {
 
 test("merges changes to different fields of one node", () => {
   const [a, c] = [node("a", { x: 1 }), node("c")];
-  const of = (config: JsonObject) => ({ ...base, nodes: [a, node("b", { config }), c] });
+  const withConfig = (config: JsonObject) => ({ ...base, nodes: [a, node("b", { config }), c] });
   const { document, clashes } = mergeDocuments(
     base,
-    of({ where: "x", keep: false }),
-    of({ where: "theirs", keep: true }),
+    withConfig({ where: "x", keep: false }),
+    withConfig({ where: "theirs", keep: true }),
   );
   expect(clashes).toEqual([]);
   expect(document["nodes"]).toEqual([a, node("b", { config: { where: "theirs", keep: false } }), c]);
 });
 
 test("on conflict, keeps the local value and reports the path", () => {
-  const mine = { ...base, name: "Mine", nodes: [node("a", { x: 2 }), ...base.nodes.slice(1)] };
+  const ours = { ...base, name: "Mine", nodes: [node("a", { x: 2 }), ...base.nodes.slice(1)] };
   const theirs = { ...base, name: "Theirs", nodes: [node("a", { x: 3 }), ...base.nodes.slice(1)] };
-  const { document, clashes } = mergeDocuments(base, mine, theirs);
+  const { document, clashes } = mergeDocuments(base, ours, theirs);
   expect(document["name"]).toBe("Mine");
   expect(clashes).toEqual([["name"]]);
 });
 
 test("restores a removed node that the other side connected", () => {
-  const mine = { ...base, nodes: [...base.nodes, node("d")], edges: [...base.edges, edge("d", "c")] };
+  const ours = { ...base, nodes: [...base.nodes, node("d")], edges: [...base.edges, edge("d", "c")] };
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
-  const { document, clashes } = mergeDocuments(base, mine, theirs);
+  const { document, clashes } = mergeDocuments(base, ours, theirs);
   expect(clashes).toEqual([["nodes", "c"]]);
   expect(document["nodes"]).toEqual([...base.nodes.slice(0, 2), node("d"), node("c")]);
   expect(document["edges"]).toEqual([

@@ -28,35 +28,35 @@ function byId(value: OptionalJson): JsonObject | undefined {
 
 function members(
   base: JsonObject,
-  mine: JsonObject,
+  ours: JsonObject,
   theirs: JsonObject,
-  at: ConflictPath,
+  path: ConflictPath,
   clashes: ConflictPath[],
 ) {
-  const names = new Set([...Object.keys(theirs), ...Object.keys(mine)]);
-  const kept = [...names].flatMap((name) => {
-    const value = merge(base[name], mine[name], theirs[name], [...at, name], clashes);
+  const names = new Set([...Object.keys(theirs), ...Object.keys(ours)]);
+  const entries = [...names].flatMap((name) => {
+    const value = merge(base[name], ours[name], theirs[name], [...path, name], clashes);
     return value === undefined ? [] : [[name, value] as const];
   });
-  return Object.fromEntries(kept);
+  return Object.fromEntries(entries);
 }
 
 function merge(
   base: OptionalJson,
-  mine: OptionalJson,
+  local: OptionalJson,
   theirs: OptionalJson,
-  at: ConflictPath,
+  path: ConflictPath,
   clashes: ConflictPath[],
 ): OptionalJson {
-  if (same(mine, theirs) || same(base, theirs)) return mine;
-  if (same(base, mine)) return theirs;
-  if (isObject(mine) && isObject(theirs)) {
-    return members(isObject(base) ? base : {}, mine, theirs, at, clashes);
+  if (same(local, theirs) || same(base, theirs)) return local;
+  if (same(base, local)) return theirs;
+  if (isObject(local) && isObject(theirs)) {
+    return members(isObject(base) ? base : {}, local, theirs, path, clashes);
   }
-  const [ours, others] = [byId(mine), byId(theirs)];
-  if (ours && others) return Object.values(members(byId(base) ?? {}, ours, others, at, clashes));
-  if (!PLACE.includes(at.at(-1) ?? "")) clashes.push(at);
-  return mine;
+  const [ours, others] = [byId(local), byId(theirs)];
+  if (ours && others) return Object.values(members(byId(base) ?? {}, ours, others, path, clashes));
+  if (!PLACE.includes(path.at(-1) ?? "")) clashes.push(path);
+  return local;
 }
 
 /** Gives edges without an ID their default ID. */
@@ -70,11 +70,11 @@ function restoreConnectedNodes(
   clashes: ConflictPath[],
 ): JsonObject {
   const { nodes, edges } = graphOf(document);
-  const known = new Set(nodes.map(({ id }) => id));
+  const nodeIds = new Set(nodes.map(({ id }) => id));
   const ends = new Set(edges.flatMap((edge) => [edge.source_id, edge.target_id]));
   const before = sides.flatMap((side) => graphOf(side).nodes);
   const back = [...ends].flatMap((id) => {
-    const node = known.has(id) ? undefined : before.find((each) => each.id === id);
+    const node = nodeIds.has(id) ? undefined : before.find((each) => each.id === id);
     return node ? [node] : [];
   });
   if (back.length === 0) return document;
@@ -83,8 +83,8 @@ function restoreConnectedNodes(
 }
 
 /** Three-way merge of a document. On conflict `mine` wins, and the path is reported. */
-export function mergeDocuments(base: JsonObject, mine: JsonObject, theirs: JsonObject): MergeResult {
+export function mergeDocuments(base: JsonObject, ours: JsonObject, theirs: JsonObject): MergeResult {
   const clashes: ConflictPath[] = [];
-  const document = members(withIds(base), withIds(mine), withIds(theirs), [], clashes);
-  return { document: restoreConnectedNodes(document, [mine, theirs], clashes), clashes };
+  const document = members(withIds(base), withIds(ours), withIds(theirs), [], clashes);
+  return { document: restoreConnectedNodes(document, [ours, theirs], clashes), clashes };
 }

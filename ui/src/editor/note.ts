@@ -39,7 +39,7 @@ export function noteIn(value: Json): Note | undefined {
 /** Parses a document's `notes` field. For duplicate IDs, the first wins. */
 export function notesIn(value: Json | undefined): readonly Note[] {
   const all = Array.isArray(value) ? value.flatMap((each) => noteIn(each) ?? []) : [];
-  return all.filter((note, at) => all.findIndex(({ id }) => id === note.id) === at);
+  return all.filter((note, index) => all.findIndex(({ id }) => id === note.id) === index);
 }
 
 /** A note's style. */

@@ -19,17 +19,17 @@ const document: JsonObject = {
 };
 
 test("notes are stored in the document, and removing the last one removes the field", () => {
-  const { document: grown, ids } = addNotes(document, [note, note]);
+  const { document: updated, ids } = addNotes(document, [note, note]);
   expect(ids).toEqual(["note-1", "note-2"]);
-  expect((grown["notes"] as JsonObject[])[0]).toEqual({
+  expect((updated["notes"] as JsonObject[])[0]).toEqual({
     id: "note-1",
     text: "why",
     position: { x: 10, y: 20 },
     width: 220,
     colour: "blue",
   });
-  expect(addNotes(removeNotes(grown, new Set(["note-1"])), [note]).ids).toEqual(["note-1"]);
-  expect(removeNotes(grown, new Set(ids))).toEqual(document);
+  expect(addNotes(removeNotes(updated, new Set(["note-1"])), [note]).ids).toEqual(["note-1"]);
+  expect(removeNotes(updated, new Set(ids))).toEqual(document);
 });
 
 test("parses handwritten notes leniently and preserves unknown fields", () => {
@@ -42,14 +42,14 @@ test("parses handwritten notes leniently and preserves unknown fields", () => {
 
 test("a note follows its adjacent node on auto-layout and copy", () => {
   const above = { ...note, x: 900, y: 40 };
-  const { document: grown } = addNotes(document, [above]);
-  const tidied = withNotesAlong(onGraph(autoLayout))(grown);
+  const { document: updated } = addNotes(document, [above]);
+  const tidied = withNotesAlong(onGraph(autoLayout))(updated);
   const sink = graphOf(tidied).nodes[1];
   const [moved] = notesIn(tidied["notes"]);
   expect([moved?.x, moved?.y]).toEqual([Number(sink?.["x"]), Number(sink?.["y"]) - 50]);
-  const notes = notesIn(grown["notes"]);
-  expect(notesAt(graphOf(grown), notes, new Set(["b"]))).toEqual(notes);
-  expect(notesAt(graphOf(grown), notes, new Set(["a"]))).toEqual([]);
+  const notes = notesIn(updated["notes"]);
+  expect(notesAt(graphOf(updated), notes, new Set(["b"]))).toEqual(notes);
+  expect(notesAt(graphOf(updated), notes, new Set(["a"]))).toEqual([]);
 });
 
 test("typing in a note is one undo step, and the note appears in the change list", () => {

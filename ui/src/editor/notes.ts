@@ -23,7 +23,7 @@ export function addNotes(
   notes: readonly Omit<Note, "id">[],
 ): { document: JsonObject; ids: readonly string[] } {
   const taken = new Set(list(document).map((each) => scalar(member(each, "id"))));
-  const made = notes.map((note) => {
+  const created = notes.map((note) => {
     let number = 1;
     while (taken.has(`note-${number}`)) number += 1;
     const id = `note-${number}`;
@@ -31,8 +31,8 @@ export function addNotes(
     return written({}, { ...note, id });
   });
   return {
-    document: withNotes(document, [...list(document), ...made]),
-    ids: made.map((note) => scalar(note["id"])),
+    document: withNotes(document, [...list(document), ...created]),
+    ids: created.map((note) => scalar(note["id"])),
   };
 }
 
@@ -65,11 +65,11 @@ export function removeNotes(document: JsonObject, ids: ReadonlySet<string>): Jso
 
 /** The node next to a note, which the note is assumed to describe. */
 function nearest(graph: Graph, { x, y, width }: Note): string | undefined {
-  const far = (place: CanvasPosition) =>
-    Math.hypot(place.x + NODE_WIDTH / 2 - x - width / 2, place.y + NODE_HEIGHT / 2 - y);
+  const distanceTo = (position: CanvasPosition) =>
+    Math.hypot(position.x + NODE_WIDTH / 2 - x - width / 2, position.y + NODE_HEIGHT / 2 - y);
   const all = graph.nodes.flatMap((node) => {
-    const place = positionOf(node);
-    return place ? [{ id: node.id, far: far(place) }] : [];
+    const position = positionOf(node);
+    return position ? [{ id: node.id, far: distanceTo(position) }] : [];
   });
   return all.toSorted((one, other) => one.far - other.far)[0]?.id;
 }
@@ -81,8 +81,8 @@ export function notesAt(graph: Graph, notes: readonly Note[], nodes: ReadonlySet
 
 /** Moves each note along with its adjacent node. */
 export function moveAlong(notes: readonly Note[], before: Graph, after: Graph): readonly Note[] {
-  const places = (graph: Graph) => new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
-  const [were, are] = [places(before), places(after)];
+  const positionsOf = (graph: Graph) => new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
+  const [were, are] = [positionsOf(before), positionsOf(after)];
   return notes.map((note) => {
     const id = nearest(before, note) ?? "";
     const [from, to] = [were.get(id), are.get(id)];

@@ -130,9 +130,9 @@ export function workflowSchema(sinks: readonly string[]): Schema {
     return sink ? { ...schema, properties: { ...others, [name]: { ...sink, ...choice } } } : schema;
   };
   const { buffer, ...others } = WORKFLOW.properties ?? {};
-  const places = buffer?.oneOf?.map((place) => offered(place, "sink_id")) ?? [];
+  const bufferVariants = buffer?.oneOf?.map((variant) => offered(variant, "sink_id")) ?? [];
   return offered(
-    { ...WORKFLOW, properties: { ...others, buffer: { ...buffer, oneOf: places } } },
+    { ...WORKFLOW, properties: { ...others, buffer: { ...buffer, oneOf: bufferVariants } } },
     "dead_letter_sink_id",
   );
 }

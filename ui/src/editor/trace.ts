@@ -24,8 +24,8 @@ export function withoutInvalidNodes(
   const graph = graphOf(document);
   const faulty = new Set(
     problems.flatMap(({ pointer }) => {
-      const [list, at] = stepsOf(pointer.replace(/^\/workflow/, ""));
-      const node = list === "nodes" ? graph.nodes[Number(at)] : undefined;
+      const [list, index] = stepsOf(pointer.replace(/^\/workflow/, ""));
+      const node = list === "nodes" ? graph.nodes[Number(index)] : undefined;
       return node ? [node.id] : [];
     }),
   );
@@ -43,10 +43,10 @@ export function stepResultAt(graph: Graph, trace: Trace, id: string): StepResult
     return { input, outputs, outcome, error: error?.message };
   }
   const entering = graph.edges.filter((edge) => edge.target_id === id);
-  const given = entering.flatMap((edge) => {
+  const inputs = entering.flatMap((edge) => {
     const before = trace.steps.find((each) => each.node === edge.source_id);
     const out = before?.outputs.find((each) => (each.branch ?? undefined) === branchOf(edge));
     return out ? [out.message] : [];
   });
-  return { input: given[0], outputs: [], outcome: undefined, error: undefined };
+  return { input: inputs[0], outputs: [], outcome: undefined, error: undefined };
 }

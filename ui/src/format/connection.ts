@@ -13,10 +13,10 @@ export function pathName(path: string, type: string): string {
 }
 
 /** A database's location as `host:port/name`, as far as it is configured. Connection strings are secret. */
-function databaseOf(said: (name: string) => string): string {
-  const port = said("port");
-  const server = said("host") + (port === "" || port === "5432" ? "" : `:${port}`);
-  return [server, said("dbname")].filter(Boolean).join("/");
+function databaseOf(configValue: (name: string) => string): string {
+  const port = configValue("port");
+  const server = configValue("host") + (port === "" || port === "5432" ? "" : `:${port}`);
+  return [server, configValue("dbname")].filter(Boolean).join("/");
 }
 
 /**
@@ -24,20 +24,20 @@ function databaseOf(said: (name: string) => string): string {
  */
 export function whereOf(connection: Json | undefined): string {
   const config = member(connection, "config");
-  const said = (name: string) => scalar(member(config, name));
+  const configValue = (name: string) => scalar(member(config, name));
   const type = scalar(member(connection, "type"));
-  const pattern = said("pattern");
-  const path = said("path");
-  const table = said("table");
-  const database = databaseOf(said);
-  const rate = said("rate");
+  const pattern = configValue("pattern");
+  const path = configValue("path");
+  const table = configValue("table");
+  const database = databaseOf(configValue);
+  const rate = configValue("rate");
   return (
     (path && pathName(path, type)) ||
-    said("filename") ||
-    (said("local_path") && said("local_path") + (pattern && `/${pattern}`)) ||
-    said("url") ||
+    configValue("filename") ||
+    (configValue("local_path") && configValue("local_path") + (pattern && `/${pattern}`)) ||
+    configValue("url") ||
     (table && database ? unitText.tableOn(table, database) : table || database) ||
-    said("schedule") ||
+    configValue("schedule") ||
     // A generator without a rate is unthrottled.
     (Number(rate) > 0 ? unitText.eachSecond(rate) : "")
   );
@@ -45,11 +45,11 @@ export function whereOf(connection: Json | undefined): string {
 
 /** The default ID of a source or sink: its name, or else its type and table or path. */
 export function newIdOf(connection: Json): string {
-  const said = (name: string) => scalar(member(connection, name));
+  const fieldValue = (name: string) => scalar(member(connection, name));
   const config = member(connection, "config");
-  const type = said("type");
-  const place = scalar(member(config, "table")) || pathName(scalar(member(config, "path")), type);
-  return idOf(said("name")) || idOf(place === "" ? type : `${type}-${place}`);
+  const type = fieldValue("type");
+  const target = scalar(member(config, "table")) || pathName(scalar(member(config, "path")), type);
+  return idOf(fieldValue("name")) || idOf(target === "" ? type : `${type}-${target}`);
 }
 
 /** Matches server-generated IDs, which mean nothing to users. */
@@ -66,6 +66,6 @@ export function namesOf(connection: Json): { readonly title: string; readonly mo
 
 /** A one-line label for a source or sink: its name, location or ID, in that order. */
 export function lineOf(connection: Json | undefined): string {
-  const said = (name: string) => scalar(member(connection, name));
-  return said("name") || whereOf(connection) || said("id");
+  const fieldValue = (name: string) => scalar(member(connection, name));
+  return fieldValue("name") || whereOf(connection) || fieldValue("id");
 }

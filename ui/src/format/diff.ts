@@ -19,18 +19,19 @@ export function diffLines(before: string, after: string): DiffLine[] {
   let tail = 0;
   while (tail < a.length - head && tail < b.length - head && a.at(-1 - tail) === b.at(-1 - tail)) tail += 1;
   const lines: DiffLine[] = [];
-  const same = (at: number, other: number) =>
-    lines.push({ kind: "same", text: a[at] ?? "", before: at + 1, after: other + 1 });
-  const gone = (at: number) => lines.push({ kind: "gone", text: a[at] ?? "", before: at + 1 });
-  const fresh = (at: number) => lines.push({ kind: "new", text: b[at] ?? "", after: at + 1 });
-  for (let at = 0; at < head; at += 1) same(at, at);
+  const same = (index: number, other: number) =>
+    lines.push({ kind: "same", text: a[index] ?? "", before: index + 1, after: other + 1 });
+  const pushRemoved = (index: number) =>
+    lines.push({ kind: "gone", text: a[index] ?? "", before: index + 1 });
+  const pushAdded = (index: number) => lines.push({ kind: "new", text: b[index] ?? "", after: index + 1 });
+  for (let index = 0; index < head; index += 1) same(index, index);
   const [ends, otherEnds] = [a.length - tail, b.length - tail];
-  const kept = common(a.slice(head, ends), b.slice(head, otherEnds));
-  let [at, other] = [head, head];
-  for (const [keptAt, keptOther] of [...kept, [ends - head, otherEnds - head] as const]) {
-    while (at < head + keptAt) gone(at++);
-    while (other < head + keptOther) fresh(other++);
-    if (at < ends && other < otherEnds) same(at++, other++);
+  const commonLines = common(a.slice(head, ends), b.slice(head, otherEnds));
+  let [index, other] = [head, head];
+  for (const [keptAt, keptOther] of [...commonLines, [ends - head, otherEnds - head] as const]) {
+    while (index < head + keptAt) pushRemoved(index++);
+    while (other < head + keptOther) pushAdded(other++);
+    if (index < ends && other < otherEnds) same(index++, other++);
   }
   for (let rest = 0; rest < tail; rest += 1) same(ends + rest, otherEnds + rest);
   return lines;
@@ -41,18 +42,20 @@ function common(a: readonly string[], b: readonly string[]): [number, number][] 
   if (a.length * b.length > CELLS_MAX) return [];
   const width = b.length + 1;
   const best = new Uint32Array((a.length + 1) * width);
-  const cell = (at: number, other: number) => best[at * width + other] ?? 0;
-  for (let at = a.length - 1; at >= 0; at -= 1) {
+  const cell = (index: number, other: number) => best[index * width + other] ?? 0;
+  for (let index = a.length - 1; index >= 0; index -= 1) {
     for (let other = b.length - 1; other >= 0; other -= 1) {
-      best[at * width + other] =
-        a[at] === b[other] ? cell(at + 1, other + 1) + 1 : Math.max(cell(at + 1, other), cell(at, other + 1));
+      best[index * width + other] =
+        a[index] === b[other]
+          ? cell(index + 1, other + 1) + 1
+          : Math.max(cell(index + 1, other), cell(index, other + 1));
     }
   }
   const pairs: [number, number][] = [];
-  let [at, other] = [0, 0];
-  while (at < a.length && other < b.length) {
-    if (a[at] === b[other]) pairs.push([at++, other++]);
-    else if (cell(at + 1, other) >= cell(at, other + 1)) at += 1;
+  let [index, other] = [0, 0];
+  while (index < a.length && other < b.length) {
+    if (a[index] === b[other]) pairs.push([index++, other++]);
+    else if (cell(index + 1, other) >= cell(index, other + 1)) index += 1;
     else other += 1;
   }
   return pairs;
@@ -60,11 +63,11 @@ function common(a: readonly string[], b: readonly string[]): [number, number][] 
 
 /** Changed lines with surrounding context. `null` marks omitted lines. */
 export function excerpt(lines: readonly DiffLine[], around = 3): (DiffLine | null)[] {
-  const near = (at: number) =>
-    lines.slice(Math.max(0, at - around), at + around + 1).some((line) => line.kind !== "same");
+  const near = (index: number) =>
+    lines.slice(Math.max(0, index - around), index + around + 1).some((line) => line.kind !== "same");
   const shown: (DiffLine | null)[] = [];
-  lines.forEach((line, at) => {
-    if (near(at)) shown.push(line);
+  lines.forEach((line, index) => {
+    if (near(index)) shown.push(line);
     else if (shown.length === 0 || shown.at(-1) !== null) shown.push(null);
   });
   return shown;

@@ -31,7 +31,7 @@ test("a diff marks removed, added and unchanged lines", () => {
 });
 
 test("omits lines far from a change", () => {
-  const before = Array.from({ length: 30 }, (_, at) => `line ${at}`);
+  const before = Array.from({ length: 30 }, (_, index) => `line ${index}`);
   const after = before.with(15, "other");
   const shown = excerpt(diffLines(before.join("\n"), after.join("\n")));
   expect(shown[0]).toBeNull();
@@ -42,8 +42,8 @@ test("omits lines far from a change", () => {
 test("locates a pointer or its nearest ancestor", () => {
   const text = '{\n  "nodes": [\n    {"id": "a/b"},\n    {"id": "c", "x~": 1}\n  ]\n}';
   const shown = (pointer: string) => {
-    const place = locate(text, pointer);
-    return place && `${place.line} ${text.slice(place.from, place.to)}`;
+    const range = locate(text, pointer);
+    return range && `${range.line} ${text.slice(range.from, range.to)}`;
   };
   expect(shown("/nodes/0/id")).toBe('3 "a/b"');
   expect(shown(childPointer("/nodes/1", "x~"))).toBe("4 1");

@@ -12,13 +12,13 @@ function streamed(...parts: (string | Uint8Array)[]): ReadableStream<Uint8Array>
 }
 
 test("reassembles split events and ignores keep-alives", async () => {
-  const letter = new TextEncoder().encode("ü");
+  const encoded = new TextEncoder().encode("ü");
   const stream = streamed(
     ": alive\n\nevent: messages\nda",
     "ta: [1]\n",
     "\nevent: count\ndata: ",
-    letter.slice(0, 1),
-    letter.slice(1),
+    encoded.slice(0, 1),
+    encoded.slice(1),
     "\n\nevent: cut",
   );
   const found = [];

@@ -23,7 +23,7 @@ export function idOf(name: string): string {
     .toLowerCase()
     .normalize("NFKD")
     .replaceAll(/\p{M}/gu, "")
-    .replaceAll(/[ßæœøđłþ]/g, (letter) => SPELLED[letter] ?? "")
+    .replaceAll(/[ßæœøđłþ]/g, (char) => SPELLED[char] ?? "")
     .replaceAll(/[^a-z0-9_.]+/g, "-")
     .replace(/^[^a-z0-9]+/, "")
     .slice(0, 100)
@@ -31,11 +31,11 @@ export function idOf(name: string): string {
 }
 
 /** The first free ID of `in`, `in-2`, `in-3`, … */
-export function freeId(taken: Iterable<string>, wanted: string): string {
-  const known = new Set(taken);
-  if (!known.has(wanted)) return wanted;
+export function freeId(taken: Iterable<string>, preferredId: string): string {
+  const takenIds = new Set(taken);
+  if (!takenIds.has(preferredId)) return preferredId;
   for (let number = 2; ; number += 1) {
-    const id = `${wanted}-${number}`;
-    if (!known.has(id)) return id;
+    const id = `${preferredId}-${number}`;
+    if (!takenIds.has(id)) return id;
   }
 }

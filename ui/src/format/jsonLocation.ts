@@ -40,10 +40,10 @@ class JsonScanner {
    * Scans the value at the current offset. Returns the range of the target, or of the value itself if the
    * target is not inside it.
    */
-  find(wanted: readonly string[]): [number, number] {
+  find(segments: readonly string[]): [number, number] {
     this.space();
     const from = this.at;
-    const [first, ...rest] = wanted;
+    const [first, ...rest] = segments;
     let inside: [number, number] | undefined;
     const opened = this.text[this.at];
     if (opened === "{" || opened === "[") {

@@ -36,8 +36,8 @@ export function rate(perSecond: number | null | undefined): string {
 /** Formats bytes in binary units. */
 export function bytes(value: number | null | undefined): string {
   if (value == null) return "–";
-  for (const [at, unit] of ["TiB", "GiB", "MiB", "KiB"].entries()) {
-    const size = 1024 ** (4 - at);
+  for (const [index, unit] of ["TiB", "GiB", "MiB", "KiB"].entries()) {
+    const size = 1024 ** (4 - index);
     if (value >= size) return `${short(value / size)} ${unit}`;
   }
   return `${value} B`;

@@ -11,20 +11,20 @@ const PARTS =
  * Without an offset it uses the display time zone. Returns `undefined` if it is invalid.
  */
 export function parseTime(text: string, zone: Zone): number | undefined {
-  const given = text.trim();
-  if (/^\d{9,13}$/.test(given)) {
-    const number = Number(given);
+  const trimmed = text.trim();
+  if (/^\d{9,13}$/.test(trimmed)) {
+    const number = Number(trimmed);
     return number < SECONDS_BELOW ? number * 1000 : number;
   }
-  const parts = PARTS.exec(given);
+  const parts = PARTS.exec(trimmed);
   if (!parts) return undefined;
   const [, year, month, day, hour = "00", minute = "00", second = "00", fraction = "", offset] = parts;
   const written = `${year ?? ""}-${month ?? ""}-${day ?? ""}T${hour}:${minute}:${second}`;
   const ms = `.${fraction.slice(0, 3).padEnd(3, "0")}`;
-  const at = Date.parse(written + ms + suffix(offset, zone));
-  if (Number.isNaN(at)) return undefined;
+  const timeMs = Date.parse(written + ms + suffix(offset, zone));
+  if (Number.isNaN(timeMs)) return undefined;
   // An out-of-range day would roll over into the next month.
-  return new Date(`${written}Z`).toISOString().startsWith(written) ? at : undefined;
+  return new Date(`${written}Z`).toISOString().startsWith(written) ? timeMs : undefined;
 }
 
 function suffix(offset: string | undefined, zone: Zone): string {

@@ -20,9 +20,9 @@ test("ignores tags that are not an array of strings", () => {
 
 test("an edit merges with concurrent tag changes only (D2)", () => {
   const base = { id: "a", rate: 1 };
-  const mine = { id: "a", rate: 2 };
-  expect(withTheirTags(base, mine, { ...base, tags: ["eu"] })).toEqual({ ...mine, tags: ["eu"] });
-  expect(withTheirTags({ ...base, tags: ["eu"] }, { ...mine, tags: ["eu"] }, base)).toEqual(mine);
-  expect(withTheirTags(base, mine, { id: "a", rate: 3, tags: ["eu"] })).toBeUndefined();
-  expect(withTheirTags(base, { ...mine, tags: ["us"] }, { ...base, tags: ["eu"] })).toBeUndefined();
+  const ours = { id: "a", rate: 2 };
+  expect(withTheirTags(base, ours, { ...base, tags: ["eu"] })).toEqual({ ...ours, tags: ["eu"] });
+  expect(withTheirTags({ ...base, tags: ["eu"] }, { ...ours, tags: ["eu"] }, base)).toEqual(ours);
+  expect(withTheirTags(base, ours, { id: "a", rate: 3, tags: ["eu"] })).toBeUndefined();
+  expect(withTheirTags(base, { ...ours, tags: ["us"] }, { ...base, tags: ["eu"] })).toBeUndefined();
 });

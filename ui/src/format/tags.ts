@@ -36,12 +36,12 @@ export function retagged(document: JsonObject, { add, remove }: TagChange): Json
  */
 export function withTheirTags(
   base: JsonObject,
-  mine: JsonObject,
+  ours: JsonObject,
   theirs: JsonObject,
 ): JsonObject | undefined {
   const rest = (document: JsonObject) => printExact(without(document, ["tags"]));
   const tags = (document: JsonObject) => JSON.stringify(tagsOf(document));
-  if (rest(base) !== rest(theirs) || tags(base) !== tags(mine)) return undefined;
-  const given = member(theirs, "tags");
-  return given === undefined ? without(mine, ["tags"]) : { ...mine, tags: given };
+  if (rest(base) !== rest(theirs) || tags(base) !== tags(ours)) return undefined;
+  const theirTags = member(theirs, "tags");
+  return theirTags === undefined ? without(ours, ["tags"]) : { ...ours, tags: theirTags };
 }

@@ -23,7 +23,7 @@ export function Diff({ before, after, label }: { before: string; after: string; 
       <ScrollArea.Autosize mah={420} type="auto" viewportProps={{ tabIndex: 0, "aria-label": label }}>
         <Table withRowBorders={false} verticalSpacing={0} fz="xs" aria-label={label}>
           <Table.Tbody>
-            {shown.map((line, at) => (line ? <Line key={at} line={line} /> : <Left key={at} />))}
+            {shown.map((line, index) => (line ? <Line key={index} line={line} /> : <Left key={index} />))}
           </Table.Tbody>
         </Table>
       </ScrollArea.Autosize>

@@ -45,9 +45,9 @@ export interface FieldProps {
 }
 
 /** Common input props: label, description and server validation error. */
-export function useInput({ schema: given, label, pointer, required }: FieldProps) {
+export function useInput({ schema: rawSchema, label, pointer, required }: FieldProps) {
   const { root, problems, readOnly, fields } = useContext(FormContext);
-  const schema = resolveSchema(root, given);
+  const schema = resolveSchema(root, rawSchema);
   const unit = schema["x-unit"];
   const own = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
   return {
@@ -86,8 +86,8 @@ export function Description({ children }: { children: string }) {
 /** The form field for one value. */
 export function Field(props: FieldProps) {
   const { own } = useContext(FormContext);
-  const given = own?.[props.pointer];
-  return given ? given(props) : <SchemaField {...props} />;
+  const renderCustom = own?.[props.pointer];
+  return renderCustom ? renderCustom(props) : <SchemaField {...props} />;
 }
 
 /** The default field for a schema. */

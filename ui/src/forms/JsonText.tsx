@@ -37,13 +37,13 @@ export function JsonText({
 }) {
   const area = useRef<HTMLTextAreaElement>(null);
   const go = (pointer: string) => {
-    const place = locate(value, pointer);
-    if (!place || !area.current) return;
+    const range = locate(value, pointer);
+    if (!range || !area.current) return;
     const { current } = area;
     current.focus();
-    current.setSelectionRange(place.from, place.to);
+    current.setSelectionRange(range.from, range.to);
     const lines = value.split("\n").length;
-    current.scrollTop = (current.scrollHeight * (place.line - 3)) / lines;
+    current.scrollTop = (current.scrollHeight * (range.line - 3)) / lines;
   };
   return (
     <>

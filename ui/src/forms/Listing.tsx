@@ -23,9 +23,9 @@ export function SearchBox({
     setTyped(value ?? "");
   }
   const send = useDebouncedCallback((next: string) => {
-    const wanted = next.trim() || undefined;
-    setSent(wanted);
-    onChange(wanted);
+    const searchText = next.trim() || undefined;
+    setSent(searchText);
+    onChange(searchText);
   }, 300);
   return (
     <TextInput

@@ -10,10 +10,10 @@ export function MessageWithKeyLinks({ pointer, children }: { pointer: string; ch
   const { properties = {} } = useContext(FormContext).root;
   return (
     <ServerMessage
-      code={(part, at) =>
+      code={(part, index) =>
         Object.hasOwn(properties, part) ? (
           <Anchor
-            key={at}
+            key={index}
             component="button"
             type="button"
             inherit
@@ -23,7 +23,7 @@ export function MessageWithKeyLinks({ pointer, children }: { pointer: string; ch
             <Code>{part}</Code>
           </Anchor>
         ) : (
-          <Code key={at}>{part}</Code>
+          <Code key={index}>{part}</Code>
         )
       }
     >

@@ -18,17 +18,17 @@ export function Problems({
   onGo: (pointer: string) => void;
 }) {
   if (problems.length === 0) return null;
-  const bad = problems.some((problem) => !problem.warning);
+  const hasErrors = problems.some((problem) => !problem.warning);
   return (
     <Alert
-      color={bad ? "red" : "yellow"}
-      role={bad ? "alert" : "status"}
-      icon={bad ? <IconAlertTriangle /> : <IconInfoCircle />}
+      color={hasErrors ? "red" : "yellow"}
+      role={hasErrors ? "alert" : "status"}
+      icon={hasErrors ? <IconAlertTriangle /> : <IconInfoCircle />}
       title={title}
     >
       <List size="sm">
         {problems.map((problem) => {
-          const at = line?.(problem.pointer);
+          const lineNumber = line?.(problem.pointer);
           return (
             <List.Item key={problem.pointer + problem.message}>
               {problem.pointer !== "" && (
@@ -42,7 +42,7 @@ export function Problems({
                     onClick={() => onGo(problem.pointer)}
                   >
                     <Code>{problem.pointer}</Code>
-                    {at !== undefined && ` ${unitText.line(at)}`}
+                    {lineNumber !== undefined && ` ${unitText.line(lineNumber)}`}
                   </Anchor>{" "}
                 </>
               )}

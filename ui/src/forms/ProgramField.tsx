@@ -17,7 +17,7 @@ export function ProgramField(props: FieldProps) {
   const { from, all } =
     cursor === undefined || readOnly ? { from: 0, all: [] } : suggest(value, cursor, known);
   const list = `${input.id} offered`;
-  const option = (at: number) => `${list} ${at}`;
+  const option = (index: number) => `${list} ${index}`;
   const close = () => {
     setCursor(undefined);
     setChosen(-1);
@@ -70,12 +70,12 @@ export function ProgramField(props: FieldProps) {
         onBlur={close}
       />
       <ul id={list} role="listbox" aria-label={text.offered} className="offered" hidden={all.length === 0}>
-        {all.map((each, at) => (
+        {all.map((each, index) => (
           <li
             key={each.shown}
-            id={option(at)}
+            id={option(index)}
             role="option"
-            aria-selected={at === chosen}
+            aria-selected={index === chosen}
             // Keep focus in the input.
             onMouseDown={(event) => {
               event.preventDefault();

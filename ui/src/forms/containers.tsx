@@ -28,9 +28,9 @@ import {
 } from "./schema";
 
 /** An object's fields: required and common ones first, advanced ones collapsed. */
-export function ObjectField({ schema: given, pointer, value, onChange }: FieldProps) {
+export function ObjectField({ schema: rawSchema, pointer, value, onChange }: FieldProps) {
   const { root, problems, note } = useContext(FormContext);
-  const schema = resolveSchema(root, given);
+  const schema = resolveSchema(root, rawSchema);
   const members = Object.entries(schema.properties ?? {}).filter(([, each]) => !each["x-hidden"]);
   const advanced = members.filter(([, each]) => each["x-advanced"]);
   const usual = members.filter(([, each]) => !each["x-advanced"]);
@@ -40,7 +40,7 @@ export function ObjectField({ schema: given, pointer, value, onChange }: FieldPr
       problems.some((problem) => problem.pointer.startsWith(childPointer(pointer, name))),
   );
   const [open, more] = useDisclosure(false);
-  const unknown = unknownKeys(root, given, value);
+  const unknown = unknownKeys(root, rawSchema, value);
   const field = ([name, each]: [string, Schema]) => (
     <Fragment key={name}>
       <Field
@@ -92,25 +92,25 @@ export function ObjectField({ schema: given, pointer, value, onChange }: FieldPr
 export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
   const { root, readOnly } = useContext(FormContext);
   const { value, onChange, pointer, schema } = props;
-  const fresh = kindOf(root, items).kind === "object" ? {} : "";
-  const given = Array.isArray(value) ? value : [];
+  const emptyItem = kindOf(root, items).kind === "object" ? {} : "";
+  const currentItems = Array.isArray(value) ? value : [];
   // A non-empty array starts with one blank item.
-  const list = given.length === 0 && resolveSchema(root, schema).minItems ? [fresh] : given;
+  const list = currentItems.length === 0 && resolveSchema(root, schema).minItems ? [emptyItem] : currentItems;
   const set = (next: Json[]) => onChange(next.length === 0 ? undefined : next);
   // Inputs hold their own text, so removing an item remounts those after it.
   const [removed, setRemoved] = useState(0);
   return (
     <FieldGroup {...props}>
       <Stack gap="xs">
-        {list.map((item, at) => (
-          <Group key={`${removed} ${at}`} gap="xs" align="flex-end" wrap="nowrap">
+        {list.map((item, index) => (
+          <Group key={`${removed} ${index}`} gap="xs" align="flex-end" wrap="nowrap">
             <Box style={{ flex: 1, minWidth: 0 }}>
               <Field
                 schema={items}
-                label={text.list.item(at + 1)}
-                pointer={childPointer(pointer, at)}
+                label={text.list.item(index + 1)}
+                pointer={childPointer(pointer, index)}
                 value={item}
-                onChange={(next) => set(list.with(at, next ?? fresh))}
+                onChange={(next) => set(list.with(index, next ?? emptyItem))}
               />
             </Box>
             {!readOnly && (
@@ -118,10 +118,10 @@ export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
                 variant="subtle"
                 color="red"
                 size="lg"
-                aria-label={text.list.remove(`${props.label} ${at + 1}`)}
+                aria-label={text.list.remove(`${props.label} ${index + 1}`)}
                 onClick={() => {
                   setRemoved(removed + 1);
-                  set(list.toSpliced(at, 1));
+                  set(list.toSpliced(index, 1));
                 }}
               >
                 <IconTrash size={16} />
@@ -129,7 +129,7 @@ export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
             )}
           </Group>
         ))}
-        {!readOnly && <Add label={props.label} onClick={() => set([...list, fresh])} />}
+        {!readOnly && <Add label={props.label} onClick={() => set([...list, emptyItem])} />}
       </Stack>
     </FieldGroup>
   );
@@ -162,19 +162,24 @@ interface Row {
 export function MapField({ values, ...props }: FieldProps & { values: Schema }) {
   const { root, readOnly } = useContext(FormContext);
   const { value, onChange, pointer, schema } = props;
-  const [given] = useState(() => (isObject(value) ? value : {}));
+  const [initial] = useState(() => (isObject(value) ? value : {}));
   const [rows, setRows] = useState<readonly Row[]>(() => {
-    const there = Object.entries(given).filter(([, each]) => each !== null);
-    if (there.length === 0 && resolveSchema(root, schema).minProperties)
+    const initialEntries = Object.entries(initial).filter(([, each]) => each !== null);
+    if (initialEntries.length === 0 && resolveSchema(root, schema).minProperties)
       return [{ key: 0, name: "", value: undefined }];
-    return there.map(([name, each], key) => ({ key, name, value: each }));
+    return initialEntries.map(([name, each], key) => ({ key, name, value: each }));
   });
   const set = (next: readonly Row[]) => {
     setRows(next);
-    const said = next.filter((row) => row.name !== "").map((row) => [row.name, row.value ?? ""] as const);
+    const entries = next.filter((row) => row.name !== "").map((row) => [row.name, row.value ?? ""] as const);
     // The server keeps omitted secrets, so a removal must be explicit.
-    const gone = Object.keys(given).filter((name) => given[name] === null || isStoredSecret(given[name]));
-    const all = { ...Object.fromEntries(gone.map((name) => [name, null])), ...Object.fromEntries(said) };
+    const removedKeys = Object.keys(initial).filter(
+      (name) => initial[name] === null || isStoredSecret(initial[name]),
+    );
+    const all = {
+      ...Object.fromEntries(removedKeys.map((name) => [name, null])),
+      ...Object.fromEntries(entries),
+    };
     onChange(Object.keys(all).length === 0 ? undefined : all);
   };
   const more = () => {
@@ -187,7 +192,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
   return (
     <FieldGroup {...props}>
       <Stack gap="xs">
-        {rows.map(({ key, name, value: each }, at) => (
+        {rows.map(({ key, name, value: each }, index) => (
           <Group key={key} gap="xs" align="flex-start" wrap="nowrap">
             <TextInput
               label={text.map.name}
@@ -195,7 +200,9 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
               data-takes="name"
               disabled={readOnly}
               value={name}
-              onChange={(event) => set(rows.with(at, { key, name: event.currentTarget.value, value: each }))}
+              onChange={(event) =>
+                set(rows.with(index, { key, name: event.currentTarget.value, value: each }))
+              }
               style={{ flex: 1, minWidth: 0 }}
             />
             <Box style={{ flex: 2, minWidth: 0 }}>
@@ -204,7 +211,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
                 label={text.map.value}
                 pointer={childPointer(pointer, name)}
                 value={each}
-                onChange={(next) => set(rows.with(at, { key, name, value: next }))}
+                onChange={(next) => set(rows.with(index, { key, name, value: next }))}
               />
             </Box>
             {!readOnly && (
@@ -213,8 +220,8 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
                 color="red"
                 size="lg"
                 mt={24}
-                aria-label={text.list.remove(`${props.label} ${name || at + 1}`)}
-                onClick={() => set(rows.toSpliced(at, 1))}
+                aria-label={text.list.remove(`${props.label} ${name || index + 1}`)}
+                onClick={() => set(rows.toSpliced(index, 1))}
               >
                 <IconTrash size={16} />
               </ActionIcon>

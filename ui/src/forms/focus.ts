@@ -3,8 +3,8 @@ const FRAMES_MAX = 60;
 
 /** Focuses the field at a pointer, or its nearest ancestor, expanding collapsed sections. */
 export function focusField(pointer: string): void {
-  for (let at = pointer; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) {
-    const field = document.getElementById(at);
+  for (let current = pointer; current !== ""; current = current.slice(0, current.lastIndexOf("/"))) {
+    const field = document.getElementById(current);
     if (!field) continue;
     field.closest("[data-fold]")?.querySelector<HTMLElement>(":scope > button[aria-expanded=false]")?.click();
     show(field);

@@ -133,11 +133,13 @@ export function BooleanField(props: FieldProps) {
 /** An enum input. An unknown current value is shown too. */
 export function ChoiceField({ choices, ...props }: FieldProps & { choices: readonly Choice[] }) {
   const { props: input, schema } = useInput(props);
-  const given = scalar(props.value);
+  const rawValue = scalar(props.value);
   // The server matches enum values case-insensitively.
-  const meant = choices.find((choice) => choice.value.toLowerCase() === given.trim().toLowerCase());
-  const value = meant?.value ?? given;
-  const known = value === "" || choices.some((choice) => choice.value === value);
+  const matchingChoice = choices.find(
+    (choice) => choice.value.toLowerCase() === rawValue.trim().toLowerCase(),
+  );
+  const value = matchingChoice?.value ?? rawValue;
+  const isKnown = value === "" || choices.some((choice) => choice.value === value);
   const unset = schema.default == null ? text.flag.unset : text.flag.default(scalar(schema.default));
   const chosen = choices.find((choice) => choice.value === (value || scalar(schema.default)));
   return (
@@ -149,7 +151,7 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
         data={[
           { value: "", label: unset },
           ...choices.map(({ value: each, label = each }) => ({ value: each, label })),
-          ...(known ? [] : [{ value, label: value }]),
+          ...(isKnown ? [] : [{ value, label: value }]),
         ]}
       />
       {chosen?.description && !chosen.description.includes(`\`${chosen.value}\`.`) && (
@@ -169,7 +171,7 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
 export function SecretField(props: FieldProps) {
   const { props: input, readOnly } = useInput(props);
   const { value, onChange, label } = props;
-  const [kept] = useState<Json | undefined>(() =>
+  const [storedSecret] = useState<Json | undefined>(() =>
     // Only a stored secret can be marked for removal.
     value === null ? { $secret: "set" } : isStoredSecret(value) ? value : undefined,
   );
@@ -185,7 +187,7 @@ export function SecretField(props: FieldProps) {
     setReplacing(false);
     onChange(next);
   };
-  const removed = kept !== undefined && value === null;
+  const removed = storedSecret !== undefined && value === null;
   if ((isStoredSecret(value) && !replacing) || removed) {
     return (
       <Input.Wrapper
@@ -203,7 +205,11 @@ export function SecretField(props: FieldProps) {
             </Small>
           )}
           {!readOnly && (
-            <Small label={label} isNext={isHere && removed} onClick={() => put(removed ? kept : null)}>
+            <Small
+              label={label}
+              isNext={isHere && removed}
+              onClick={() => put(removed ? storedSecret : null)}
+            >
               {removed ? text.secret.keep : text.secret.remove}
             </Small>
           )}
@@ -222,14 +228,14 @@ export function SecretField(props: FieldProps) {
         autoFocus={isHere}
         visibilityToggleButtonProps={{ "aria-label": `${text.secret.show}: ${label}`, tabIndex: 0 }}
         value={shown}
-        onChange={(event) => onChange(event.currentTarget.value || kept)}
+        onChange={(event) => onChange(event.currentTarget.value || storedSecret)}
       />
       <Group gap="xs" mt={4}>
         <Text size="xs" c="dimmed">
           <ServerMessage>{text.secret.hint}</ServerMessage>
         </Text>
-        {kept !== undefined && (
-          <Small label={label} onClick={() => put(kept)}>
+        {storedSecret !== undefined && (
+          <Small label={label} onClick={() => put(storedSecret)}>
             {text.secret.keep}
           </Small>
         )}

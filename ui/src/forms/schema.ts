@@ -82,16 +82,16 @@ export function resolveSchema(root: Schema, schema: Schema, depth = 0): Schema {
 }
 
 function pointed(root: Schema, pointer: string): Schema {
-  let at: unknown = root;
+  let current: unknown = root;
   for (const step of pointer.split("/").slice(1)) {
-    at = isObject(at) ? at[step.replaceAll("~1", "/").replaceAll("~0", "~")] : undefined;
+    current = isObject(current) ? current[step.replaceAll("~1", "/").replaceAll("~0", "~")] : undefined;
   }
-  return isObject(at) ? at : {};
+  return isObject(current) ? current : {};
 }
 
 /** Chooses the input type for a schema, falling back to JSON. */
-export function kindOf(root: Schema, given: Schema): InputKind {
-  const schema = resolveSchema(root, given);
+export function kindOf(root: Schema, rawSchema: Schema): InputKind {
+  const schema = resolveSchema(root, rawSchema);
   if (schema.writeOnly) return { kind: "secret" };
   if (schema.format === "literal") return { kind: "literal" };
   if (schema.format === "vrl") return { kind: "program" };
@@ -159,15 +159,17 @@ export function isStoredSecret(value: Json | undefined): boolean {
 
 /** Keys that the schema does not define. They are preserved. */
 export function unknownKeys(root: Schema, schema: Schema, value: Json | undefined): string[] {
-  const known = resolveSchema(root, schema).properties;
-  return known && isObject(value) ? Object.keys(value).filter((name) => !Object.hasOwn(known, name)) : [];
+  const properties = resolveSchema(root, schema).properties;
+  return properties && isObject(value)
+    ? Object.keys(value).filter((name) => !Object.hasOwn(properties, name))
+    : [];
 }
 
 /** The schema with the defaults for a new document. */
 export function forNew(schema: Schema): Schema {
   const properties = Object.entries(schema.properties ?? {}).map(([name, property]) => {
-    const given = property["x-new"];
-    return [name, given === undefined ? property : { ...property, default: given }] as const;
+    const newDefault = property["x-new"];
+    return [name, newDefault === undefined ? property : { ...property, default: newDefault }] as const;
   });
   return { ...schema, properties: Object.fromEntries(properties) };
 }

@@ -21,10 +21,10 @@ const HEIGHT_PX = 110;
 const BAND_PX = 3;
 
 /** Time axis labels: hours and minutes, with seconds for sub-minute ticks and days for long ranges. */
-function labels(at: readonly number[], zone: Zone): string[] {
-  const [first = 0, second = Infinity] = at;
+function labels(ticks: readonly number[], zone: Zone): string[] {
+  const [first = 0, second = Infinity] = ticks;
   const step = second - first;
-  return at.map((each) => {
+  return ticks.map((each) => {
     const time = absolute(each * 1000, zone);
     if (step >= 86_400) return time.slice(5, 10);
     return time.slice(11, step < 60 ? 19 : 16);
@@ -52,7 +52,7 @@ interface Props {
 export function Chart({ curve: { label, unit, values }, times, events, onPick }: Props) {
   const { ref: measured, width } = useElementSize();
   const frame = useRef<HTMLDivElement>(null);
-  const place = useMergedRef(frame, measured);
+  const containerRef = useMergedRef(frame, measured);
   const scheme = useComputedColorScheme("light");
   const zone = useZone((state) => state.zone);
   const plot = useRef<UPlot | undefined>(undefined);
@@ -77,10 +77,10 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
           {
             ...axis,
             size: 22,
-            values: (chart, at) =>
-              labels(at, zone).map((label, index) => (fits(chart, at[index]) ? label : "")),
+            values: (chart, ticks) =>
+              labels(ticks, zone).map((label, index) => (fits(chart, ticks[index]) ? label : "")),
           },
-          { ...axis, size: AXIS_PX, values: (_, at) => at.map((value) => formatValue(value, unit)) },
+          { ...axis, size: AXIS_PX, values: (_, ticks) => ticks.map((value) => formatValue(value, unit)) },
         ],
         series: [{}, { stroke: line, width: 1.5, points: { show: false } }],
       },
@@ -109,7 +109,7 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
         {label}
       </Text>
       <div
-        ref={place}
+        ref={containerRef}
         aria-hidden
         data-chart={label}
         className={classes["frame"]}
@@ -135,14 +135,14 @@ function Marks({
   width: number;
 }) {
   if (to <= from || width <= 0) return null;
-  const at = (ms: number) => AXIS_PX + Math.min(1, Math.max(0, (ms / 1000 - from) / (to - from))) * width;
+  const xOf = (ms: number) => AXIS_PX + Math.min(1, Math.max(0, (ms / 1000 - from) / (to - from))) * width;
   const placed = events.map((event) => {
-    const left = at(event.at_ms);
+    const left = xOf(event.at_ms);
     return {
       key: `${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""}`,
       title: describeEvent(event),
       left,
-      lasts: at(event.until_ms ?? to * 1000) - left,
+      lasts: xOf(event.until_ms ?? to * 1000) - left,
     };
   });
   const bands = placed.filter(({ lasts }) => lasts > BAND_PX);

@@ -32,7 +32,9 @@ export function ChartTable(props: Props) {
 /** Newest first. */
 function Rows({ times, curves }: Props) {
   const zone = useZone((state) => state.zone);
-  const known = times.map((_, at) => at).filter((at) => curves.some((curve) => curve.values[at] != null));
+  const rowIndexes = times
+    .map((_, index) => index)
+    .filter((index) => curves.some((curve) => curve.values[index] != null));
   return (
     <ScrollArea.Autosize mah={320} type="auto" viewportProps={{ tabIndex: 0, "aria-label": text.title }}>
       <Table aria-label={text.title} fz="sm">
@@ -47,15 +49,15 @@ function Rows({ times, curves }: Props) {
           </Table.Tr>
         </Table.Thead>
         <Table.Tbody>
-          {known
+          {rowIndexes
             .slice(-ROWS_MAX)
             .reverse()
-            .map((at) => (
-              <Table.Tr key={at}>
-                <Table.Td>{absolute((times[at] ?? 0) * 1000, zone).slice(5, 19)}</Table.Td>
+            .map((index) => (
+              <Table.Tr key={index}>
+                <Table.Td>{absolute((times[index] ?? 0) * 1000, zone).slice(5, 19)}</Table.Td>
                 {curves.map((curve) => (
                   <Table.Td key={curve.key} ta="right">
-                    {formatValue(curve.values[at], curve.unit)}
+                    {formatValue(curve.values[index], curve.unit)}
                   </Table.Td>
                 ))}
               </Table.Tr>

@@ -35,7 +35,7 @@ export function Charts({
   }
   const more = Object.keys(history.sinks ?? {}).length - SINKS_MAX;
   const silent = history.nodes.filter((node) => !node.answered).map(({ node }) => node);
-  const said = [
+  const captions = [
     ...calm,
     ...(more > 0 ? [text.more(String(more))] : []),
     ...(silent.length > 0 ? [text.silent(silent.join(", "))] : []),
@@ -47,9 +47,9 @@ export function Charts({
           <Chart key={curve.key} curve={curve} times={times} events={recent} onPick={onPick} />
         ))}
       </SimpleGrid>
-      {said.length > 0 && (
+      {captions.length > 0 && (
         <Text size="sm" c="dimmed">
-          {said.join(" ")}
+          {captions.join(" ")}
         </Text>
       )}
       <ChartTable times={times} curves={curves} />

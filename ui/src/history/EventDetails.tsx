@@ -11,11 +11,11 @@ const text = historyText.moment;
 
 /** The last changes before a point in time, and the events in progress at it. */
 export function around(events: readonly HistoryEvent[], atMs: number) {
-  const lasted = events.filter((event) => event.at_ms <= atMs && (event.until_ms ?? Infinity) >= atMs);
+  const activeEvents = events.filter((event) => event.at_ms <= atMs && (event.until_ms ?? Infinity) >= atMs);
   const changed = events.find(
     (event) => event.at_ms <= atMs && event.kind === "workflow_published" && (event.version ?? 0) > 1,
   );
-  return { lasted: lasted.filter((event) => event.until_ms !== event.at_ms), changed };
+  return { lasted: activeEvents.filter((event) => event.until_ms !== event.at_ms), changed };
 }
 
 /** Links from a point in time to the preceding change, logs and messages. */
@@ -34,14 +34,21 @@ export function EventDetails({
   const { lasted, changed } = around(events, atMs);
   const version = changed?.version ?? 0;
   // On pages that cover all workflows, link to the messages of the event's workflow.
-  const whose = workflow ?? events.find((event) => event.at_ms === atMs && event.workflow)?.workflow;
-  const place = useRef<HTMLDivElement>(null);
+  const workflowId = workflow ?? events.find((event) => event.at_ms === atMs && event.workflow)?.workflow;
+  const containerRef = useRef<HTMLDivElement>(null);
   // Reveal the panel even if the user clicked far down the list.
   useEffect(() => {
-    place.current?.scrollIntoView({ block: "nearest" });
+    containerRef.current?.scrollIntoView({ block: "nearest" });
   }, [atMs]);
   return (
-    <Paper ref={place} withBorder p="sm" component="section" aria-label={text.title} data-testid="moment">
+    <Paper
+      ref={containerRef}
+      withBorder
+      p="sm"
+      component="section"
+      aria-label={text.title}
+      data-testid="moment"
+    >
       <Group justify="space-between" wrap="nowrap" align="flex-start">
         <Text fw={600} size="sm">
           <At ms={atMs} />
@@ -63,15 +70,15 @@ export function EventDetails({
           >
             {text.logs}
           </LinkAnchor>
-          {whose !== undefined && (
+          {workflowId !== undefined && (
             <LinkAnchor
               size="sm"
               underline="always"
               to="/workflows/$id"
-              params={{ id: whose }}
+              params={{ id: workflowId }}
               search={{ tab: "messages", at: atMs }}
             >
-              {text.messages(whose)}
+              {text.messages(workflowId)}
             </LinkAnchor>
           )}
           {changed?.workflow && (

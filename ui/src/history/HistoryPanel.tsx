@@ -28,7 +28,7 @@ export function useHistorySearch(standard: Range) {
     range: search.range ?? standard,
     atMs: search.at,
     setRange: (range: Range) => go({ range }),
-    pick: (at: number | undefined) => go({ at } as HistorySearch),
+    pick: (timeMs: number | undefined) => go({ at: timeMs } as HistorySearch),
   };
 }
 

@@ -7,13 +7,13 @@ export const Sparkline = memo(function Sparkline({ values }: { values: readonly 
   const step = 100 / Math.max(1, values.length - 1);
   let path = "";
   let isDrawn = false;
-  for (const [at, value] of values.entries()) {
+  for (const [index, value] of values.entries()) {
     if (value === null) {
       isDrawn = false;
       continue;
     }
     const y = 30 - (28 * value) / most;
-    path += `${isDrawn ? "L" : "M"}${(at * step).toFixed(1)} ${y.toFixed(1)}`;
+    path += `${isDrawn ? "L" : "M"}${(index * step).toFixed(1)} ${y.toFixed(1)}`;
     isDrawn = true;
   }
   return (

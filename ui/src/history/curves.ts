@@ -22,7 +22,7 @@ export const SINKS_MAX = 4;
 
 /** The start of each interval, in Unix seconds. */
 export function timesOf({ from_ms: fromMs, step_ms: stepMs, whole }: History): number[] {
-  return whole.taken.map((_, at) => (fromMs + at * stepMs) / 1000);
+  return whole.taken.map((_, index) => (fromMs + index * stepMs) / 1000);
 }
 
 /** Minimum number of intervals drawn. */
@@ -30,9 +30,9 @@ const STEPS_MIN = 30;
 
 /** Trims the range before the first data point, so that a new workflow does not show an empty month. */
 export function trimLeadingGap(history: History): History {
-  const known = history.whole.taken.findIndex((value) => value !== null);
+  const firstDataIndex = history.whole.taken.findIndex((value) => value !== null);
   const steps = history.whole.taken.length;
-  const skipped = Math.min(known, steps - STEPS_MIN);
+  const skipped = Math.min(firstDataIndex, steps - STEPS_MIN);
   if (skipped <= 0) return history;
   const cut = (series: Series): Series =>
     Object.fromEntries(
@@ -53,8 +53,8 @@ export const knownSteps = (history: History) => history.whole.taken.filter((valu
 /** Converts counts to messages per second. The last interval may be incomplete. */
 export function rates(history: History, counts: Series["taken"]): (number | null)[] {
   const { from_ms: fromMs, step_ms: stepMs, until_ms: untilMs } = history;
-  return counts.map((count, at) => {
-    const passedMs = Math.min(stepMs, untilMs - (fromMs + at * stepMs));
+  return counts.map((count, index) => {
+    const passedMs = Math.min(stepMs, untilMs - (fromMs + index * stepMs));
     // An interval that has only just started has no meaningful rate.
     return count == null || passedMs < stepMs / 2 ? null : (count * 1000) / passedMs;
   });
@@ -65,10 +65,10 @@ const some = (values: Series["taken"]) => values.some((value) => value);
 /** The series that have data, and notes for those that are all zero. */
 export function curvesOf(
   history: History,
-  nameOf: (at: string, id: string) => string,
+  nameOf: (kind: string, id: string) => string,
 ): { curves: Curve[]; calm: string[] } {
   const { whole, sinks = {} } = history;
-  const known = (values: Series["taken"]) => values.map((value) => value ?? null);
+  const withNulls = (values: Series["taken"]) => values.map((value) => value ?? null);
   const outs = Object.entries(sinks).slice(0, SINKS_MAX);
   const out = (id: string, label: string, series: Series): Curve => ({
     key: `out ${id}`,
@@ -81,13 +81,13 @@ export function curvesOf(
     ...(outs.length === 0
       ? [out("", text.outAll, whole)]
       : outs.map(([id, series]) => out(id, text.out(nameOf("sink", id)), series))),
-    { key: "waiting", label: text.waiting, unit: "count", values: known(whole.waiting) },
-    { key: "lag", label: text.lag, unit: "span", values: known(whole.lag_ms) },
+    { key: "waiting", label: text.waiting, unit: "count", values: withNulls(whole.waiting) },
+    { key: "lag", label: text.lag, unit: "span", values: withNulls(whole.lag_ms) },
     {
       key: "latency",
       label: text.latency,
       unit: "span",
-      values: known(whole.latency_us).map((value) => (value === null ? null : value / 1000)),
+      values: withNulls(whole.latency_us).map((value) => (value === null ? null : value / 1000)),
     },
   ];
   const calm: string[] = [];
@@ -95,10 +95,10 @@ export function curvesOf(
     ["errors", text.errors, text.noErrors, whole.errors],
     ["dead", text.dead, text.noDead, whole.dead_letters],
   ] as const) {
-    if (some(values)) curves.push({ key, label, unit: "count", values: known(values) });
+    if (some(values)) curves.push({ key, label, unit: "count", values: withNulls(values) });
     else calm.push(none);
   }
   if (whole.free_bytes)
-    curves.push({ key: "free", label: text.free, unit: "bytes", values: known(whole.free_bytes) });
+    curves.push({ key: "free", label: text.free, unit: "bytes", values: withNulls(whole.free_bytes) });
   return { curves, calm };
 }

@@ -12,9 +12,9 @@ const isRange = (value: unknown): value is Range => typeof value === "string" &&
 
 /** Parses the history state from the URL, ignoring invalid values. */
 export function historySearch(search: Record<string, unknown>): HistorySearch {
-  const at = Number(search["at"]);
+  const timeMs = Number(search["at"]);
   return {
     ...(isRange(search["range"]) ? { range: search["range"] } : {}),
-    ...(Number.isInteger(at) && at > 0 ? { at } : {}),
+    ...(Number.isInteger(timeMs) && timeMs > 0 ? { at: timeMs } : {}),
   };
 }

@@ -23,10 +23,10 @@ interface ComponentStatus {
   readonly failures?: number;
 }
 
-function of(at: BlockingError["at"], trouble: ComponentStatus): BlockingError {
-  const { id, blocked, blocked_since_ms: since, blocked_latest_ms: latest, failures } = trouble;
+function of(kind: BlockingError["at"], componentStatus: ComponentStatus): BlockingError {
+  const { id, blocked, blocked_since_ms: since, blocked_latest_ms: latest, failures } = componentStatus;
   return {
-    at,
+    at: kind,
     id,
     reason: blocked ?? "",
     ...(since ? { sinceMs: since } : {}),

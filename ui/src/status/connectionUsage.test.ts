@@ -3,7 +3,7 @@ import { usageById } from "./connectionUsage";
 import type { Status } from "./states";
 
 const now = 1_800_000_000_000;
-const away = { blocked: "connection refused", blocked_since_ms: now - 240_000, failures: 9 };
+const outage = { blocked: "connection refused", blocked_since_ms: now - 240_000, failures: 9 };
 const status = (workflow: string, sink: object, more: Partial<Status> = {}): Status => ({
   workflow,
   state: "running",
@@ -13,7 +13,7 @@ const status = (workflow: string, sink: object, more: Partial<Status> = {}): Sta
 });
 
 test("an unreachable sink is reported per workflow, most urgent first", () => {
-  const uses = usageById("sinks", [status("calm", {}), status("stuck", away)], now).get("lake");
+  const uses = usageById("sinks", [status("calm", {}), status("stuck", outage)], now).get("lake");
   expect(uses).toEqual([
     {
       workflow: "stuck",
@@ -27,8 +27,8 @@ test("an unreachable sink is reported per workflow, most urgent first", () => {
 });
 
 test("a stale status is unknown, and a stopped workflow is not a problem", () => {
-  const old = status("old", away, { at_ms: now - 60_000 });
-  const stopped = status("stopped", away, { state: "stopped" });
+  const old = status("old", outage, { at_ms: now - 60_000 });
+  const stopped = status("stopped", outage, { state: "stopped" });
   const standings = usageById("sinks", [stopped, old], now)
     .get("lake")
     ?.map((use) => use.health);
@@ -36,7 +36,7 @@ test("a stale status is unknown, and a stopped workflow is not a problem", () =>
 });
 
 test("sources report their own errors", () => {
-  const source = { id: "hook", type: "webhook", ...away };
+  const source = { id: "hook", type: "webhook", ...outage };
   const uses = usageById("sources", [status("w", {}, { source })], now);
   expect([uses.get("hook")?.[0]?.health, uses.has("lake")]).toEqual(["stalled", false]);
 });

@@ -43,8 +43,8 @@ export function usageById(
     const ends = side === "sinks" ? status.sinks : status.source ? [status.source] : [];
     for (const end of ends) {
       const use = usageOf(status, end, nowMs);
-      const known = all.get(end.id);
-      if (known) known.push(use);
+      const existing = all.get(end.id);
+      if (existing) existing.push(use);
       else all.set(end.id, [use]);
     }
   }

@@ -3,7 +3,7 @@ import { HEALTH_STYLES } from "./states";
 import { HEALTH_LABELS } from "./summary";
 
 test("D18: every state has its own shape and label, not only a color", () => {
-  const looks = Object.values(HEALTH_STYLES);
-  expect(new Set(looks.map((look) => look.shape)).size).toBe(looks.length);
-  expect(new Set(Object.values(HEALTH_LABELS)).size).toBe(looks.length);
+  const styles = Object.values(HEALTH_STYLES);
+  expect(new Set(styles.map((look) => look.shape)).size).toBe(styles.length);
+  expect(new Set(Object.values(HEALTH_LABELS)).size).toBe(styles.length);
 });

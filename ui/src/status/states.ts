@@ -62,7 +62,7 @@ export interface HealthInput {
   readonly status: Status | null | undefined;
   readonly nowMs: number;
   /** Resolves source and sink names. Without it, IDs are shown. */
-  readonly nameOf?: (at: string, id: string) => string;
+  readonly nameOf?: (kind: string, id: string) => string;
 }
 
 /** The sinks that report an error. */

@@ -15,13 +15,20 @@ function sink(
   blocked?: string,
   sinceMs = now - 240_000,
 ): Status["sinks"][number] {
-  const trouble = {
+  const componentStatus = {
     blocked: blocked ?? "",
     blocked_since_ms: sinceMs,
     blocked_latest_ms: now - 2_000,
     failures: 52,
   };
-  return { id, type: "http", backlog, next: 5, lagging: false, ...(blocked === undefined ? {} : trouble) };
+  return {
+    id,
+    type: "http",
+    backlog,
+    next: 5,
+    lagging: false,
+    ...(blocked === undefined ? {} : componentStatus),
+  };
 }
 
 const source = (over: Partial<NonNullable<Status["source"]>> = {}) => ({
@@ -30,14 +37,14 @@ const source = (over: Partial<NonNullable<Status["source"]>> = {}) => ({
   ...over,
 });
 const seen = (over: Partial<Status> = {}) => ({ active: true, status: status(over), nowMs: now });
-const said = (over: Partial<Status> = {}) => {
+const summaryOf = (over: Partial<Status> = {}) => {
   const { word, detail } = summarize(seen(over));
   return `${word}: ${detail}`;
 };
 
 describe("workflow status summary", () => {
   test("a failing sink is named with the duration, the backlog and that nothing is lost", () => {
-    expect(said({ sinks: [sink("orders_pg", 8204, "the server refuses connections")] })).toBe(
+    expect(summaryOf({ sinks: [sink("orders_pg", 8204, "the server refuses connections")] })).toBe(
       "Stalled: sink orders_pg failing for 4 min 0 s: the server refuses connections; 8,204 messages waiting, none lost",
     );
   });
@@ -60,23 +67,23 @@ describe("workflow status summary", () => {
   });
 
   test("a workflow with a failing source is never shown as running (D6)", () => {
-    const gone = source({ blocked: "connection refused", blocked_since_ms: now - 60_000 });
-    expect(said({ source: gone, reason: "source: connection refused" })).toBe(
+    const unreachableSource = source({ blocked: "connection refused", blocked_since_ms: now - 60_000 });
+    expect(summaryOf({ source: unreachableSource, reason: "source: connection refused" })).toBe(
       "Stalled: source hook failing for 1 min 0 s: connection refused; nothing waiting",
     );
   });
 
   test("a full disk means waiting, not failed (I8)", () => {
-    expect(said({ reason: "the source is paused: the log is full", sinks: [sink("a", 7)] })).toBe(
+    expect(summaryOf({ reason: "the source is paused: the log is full", sinks: [sink("a", 7)] })).toBe(
       "Waiting: the source is paused: the log is full; 7 messages waiting, none lost",
     );
   });
 
   test("distinguishes idle, failed and stopped", () => {
-    expect(said({ source: source({ newest_ms: now - 720_000 }) })).toBe(
+    expect(summaryOf({ source: source({ newest_ms: now - 720_000 }) })).toBe(
       "Idle: no input for 12 min; nothing waiting",
     );
-    expect(said({ state: "failed", reason: "bad" })).toBe("Failed: bad; nothing waiting");
+    expect(summaryOf({ state: "failed", reason: "bad" })).toBe("Failed: bad; nothing waiting");
     const stopped = {
       active: false,
       status: status({ state: "stopped", sinks: [sink("a", 18)] }),
@@ -91,13 +98,15 @@ describe("workflow status summary", () => {
   test("an unknown backlog is not zero", () => {
     expect(summarize({ active: true, status: null, nowMs: now }).health).toBe("waiting");
     expect(summarize({ active: false, status: null, nowMs: now }).health).toBe("stopped");
-    expect(said({ state: "failed", reason: "bad", sinks: [] })).toBe("Failed: bad");
+    expect(summaryOf({ state: "failed", reason: "bad", sinks: [] })).toBe("Failed: bad");
   });
 
   test("dead letters are reported even without a backlog (D1)", () => {
-    expect(said({ dead_letters: 0 })).toBe("Running: nothing waiting, none lost");
-    expect(said({ dead_letters: 3 })).toBe("Running: nothing waiting, but 3 dead letters are undelivered");
-    expect(said({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
+    expect(summaryOf({ dead_letters: 0 })).toBe("Running: nothing waiting, none lost");
+    expect(summaryOf({ dead_letters: 3 })).toBe(
+      "Running: nothing waiting, but 3 dead letters are undelivered",
+    );
+    expect(summaryOf({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
       "Idle: no input for 12 min; nothing waiting, but 1 dead letter is undelivered",
     );
   });

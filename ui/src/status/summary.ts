@@ -34,10 +34,10 @@ function describeFailure(status: Status, { nowMs, nameOf }: HealthInput): string
   const [first, ...others] = causes(status);
   if (!first) return status.reason ?? undefined;
   if (first.at === "workflow") return first.reason;
-  const lasts = first.sinceMs === undefined ? undefined : span(nowMs - first.sinceMs);
+  const duration = first.sinceMs === undefined ? undefined : span(nowMs - first.sinceMs);
   const name = nameOf?.(first.at, first.id) ?? first.id;
-  const who = name === first.id ? name : text.named(name);
-  return text.trouble(first.at, who, others.length, lasts, first.reason);
+  const displayName = name === first.id ? name : text.named(name);
+  return text.trouble(first.at, displayName, others.length, duration, first.reason);
 }
 
 /** Describes the paused sinks. */
@@ -47,9 +47,9 @@ function describePaused({ status, nameOf }: HealthInput): string {
 }
 
 /** Appends the dead letter count, which a healthy status must not hide. */
-function withDeadLetters(said: string, status: Status | null | undefined): string {
+function withDeadLetters(summary: string, status: Status | null | undefined): string {
   const dead = status?.dead_letters ?? 0;
-  return dead === 0 ? said : text.butDead(said, dead);
+  return dead === 0 ? summary : text.butDead(summary, dead);
 }
 
 function detail(kind: Health, seen: HealthInput): string {

@@ -33,15 +33,15 @@ export const bulkText = {
     const shown = ids.slice(0, NAMED).join(", ");
     return ids.length > NAMED ? `${shown} and ${grouped(ids.length - NAMED)} more` : shown;
   },
-  running: (verb: Verb, n: number, of: number, kind: ResourceKind) =>
-    `${verb.doing} ${plural(of, ONE[kind])}: ${grouped(n)} processed`,
+  running: (verb: Verb, n: number, total: number, kind: ResourceKind) =>
+    `${verb.doing} ${plural(total, ONE[kind])}: ${grouped(n)} processed`,
   progress: "Progress",
   report: (verb: Verb, done: number, skipped: number, failed: number, untouched: number) =>
     [
       `${verb.do}: ${grouped(done)} succeeded, ${grouped(skipped)} skipped, ${grouped(failed)} failed`,
       ...(untouched === 0 ? [] : [`${grouped(untouched)} not processed`]),
     ].join(", "),
-  left: (came: "skipped" | "failed", n: number, why: string) => `${grouped(n)} ${came} (${why}):`,
+  left: (outcome: "skipped" | "failed", n: number, reason: string) => `${grouped(n)} ${outcome} (${reason}):`,
   why: {
     changed: "modified by another user",
     gone: "already deleted",

@@ -10,8 +10,8 @@ export const cluster = {
     n === 0
       ? `No fault tolerance: if another of the ${grouped(voters)} voters fails, the cluster is read-only until it recovers.`
       : `Tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"} among ${grouped(voters)} voters.`,
-  quorumLost: (heard: number, voters: number) =>
-    `Quorum lost: this node reaches ${grouped(heard)} of ${grouped(voters)} voters, but needs ${grouped(Math.floor(voters / 2) + 1)}. Start the missing voters or restore network connectivity.`,
+  quorumLost: (reachable: number, voters: number) =>
+    `Quorum lost: this node reaches ${grouped(reachable)} of ${grouped(voters)} voters, but needs ${grouped(Math.floor(voters / 2) + 1)}. Start the missing voters or restore network connectivity.`,
   single: "No fault tolerance: there is only one voter, and no changes are possible while it is down.",
   noQuorum: "The metadata store is an external database, so fault tolerance depends on that database.",
   readOnly: "The cluster is read-only",
@@ -69,7 +69,7 @@ export const cluster = {
   epoch: "Epoch",
   until: "Expires",
   noLeases: "No leases",
-  page: (page: number, of: number) => `Page ${grouped(page)} of ${grouped(of)}`,
+  page: (page: number, total: number) => `Page ${grouped(page)} of ${grouped(total)}`,
   before: "Previous",
   after: "Next",
   backlogs: "Backlogs",

@@ -60,7 +60,7 @@ export const dashboardText = {
   },
   cluster: {
     label: "Cluster",
-    of: (heard: number, all: number) => `${heard} of ${plural(all, "node")}`,
+    of: (reachable: number, all: number) => `${reachable} of ${plural(all, "node")}`,
     survives: (more: number) =>
       more === 0 ? "no fault tolerance" : `tolerates ${more} more ${more === 1 ? "failure" : "failures"}`,
     quorumLost: "quorum lost",

@@ -61,8 +61,8 @@ export const databaseText = {
       ignore: "ignored",
       refuse: "no match: the sink would stall",
     } as Readonly<Record<string, string>>,
-    alike: (there: string, here: string) =>
-      `A similar column \`${there}\` exists. Add a mapping step to write \`source.${here}\` to it.`,
+    alike: (similarName: string, here: string) =>
+      `A similar column \`${similarName}\` exists. Add a mapping step to write \`source.${here}\` to it.`,
     noColumns: (table: string) => `\`${table}\` is not visible to the source.`,
     needsTable: "Set `table` to a single table first, not a placeholder such as `{table}`.",
     noSource: "No saved source has tables yet.",

@@ -25,8 +25,8 @@ export const deadLetters = {
   first: "first seen",
   atSink: "sink",
   of: "in",
-  origin: (at: string, name: string) =>
-    at === "log" ? `write-ahead log, ${name}` : `${at} ${name}`.trim() || "–",
+  origin: (kind: string, name: string) =>
+    kind === "log" ? `write-ahead log, ${name}` : `${kind} ${name}`.trim() || "–",
   place: "Failed at",
   kind: "Type",
   reason: "Reason",
@@ -51,8 +51,8 @@ export const deadLetters = {
   actOn: (action: Action, n: number | undefined, all: boolean) =>
     `${action === "replay" ? "Replay" : "Discard"} ${all ? "all " : ""}${n === undefined ? "" : grouped(n)}${all ? " matching" : " selected"}`,
   ask: {
-    replay: (what: string, workflow: string) => `Replay ${what} in ${workflow}?`,
-    discard: (what: string, workflow: string) => `Discard ${what} in ${workflow}?`,
+    replay: (subject: string, workflow: string) => `Replay ${subject} in ${workflow}?`,
+    discard: (subject: string, workflow: string) => `Discard ${subject} in ${workflow}?`,
   },
   chosen: (n: number | undefined) =>
     n === undefined
@@ -87,7 +87,7 @@ export const deadLetters = {
       skipped > 0 ? `. ${grouped(skipped)} would be skipped (already resolved)` : "",
       ".",
     ].join(""),
-  dryFailed: (why: string) => `Dry run failed: ${why}`,
+  dryFailed: (reason: string) => `Dry run failed: ${reason}`,
   jobs: "Jobs",
   job: {
     title: (action: Action, state: Job["state"], workflow: string) => {
@@ -116,7 +116,7 @@ export const deadLetters = {
     progress: (done: number, matched: number) => `${grouped(done)} of ${grouped(matched)}`,
     cancelOf: (action: Action, workflow: string) => `Cancel ${action} for ${workflow}`,
     close: "Close",
-    by: (who: string) => `by ${who},`,
+    by: (username: string) => `by ${username},`,
   },
   one: (name: string) => `Dead letter ${name}`,
   tried: (attempts: number) => `after ${plural(attempts, "attempt")}`,
@@ -133,7 +133,7 @@ export const deadLetters = {
   pieceAfter: "Next part",
   changes: "Your changes",
   stillJson: "✓ Valid JSON. Your changes:",
-  noJson: (why: string) => `✕ Invalid JSON: ${why}`,
+  noJson: (reason: string) => `✕ Invalid JSON: ${reason}`,
   replayEdited: "Replay with changes",
   replayBroken: "Replay invalid JSON anyway",
   undo: "Undo all changes",

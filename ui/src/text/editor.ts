@@ -35,7 +35,7 @@ export const guaranteeText = {
     long: "This path does not reach a sink yet, so its messages are dropped.",
   },
   unknown: { short: "–", long: "The guarantees of the downstream sinks are not known yet." },
-  lacks: (wanted: string, given: string) => `requires ${wanted}, but provides ${given}`,
+  lacks: (requiredValue: string, provided: string) => `requires ${requiredValue}, but provides ${provided}`,
 } as const;
 
 /** Descriptions of step and workflow settings. Connectors supply their own. */
@@ -250,8 +250,8 @@ export const editorText = {
   asText: {
     label: "Workflow (JSON)",
     syntax: "Invalid JSON. The draft was not updated",
-    strays: (places: string) =>
-      `The draft was not updated. These entries are missing an ID, type or endpoint: ${places}`,
+    strays: (pointers: string) =>
+      `The draft was not updated. These entries are missing an ID, type or endpoint: ${pointers}`,
   },
   pasted: (count: string) => `${count} pasted`,
   copied: (count: string) => `${count} copied`,
@@ -264,8 +264,8 @@ export const changedText = {
   edge: "edge",
   note: "note",
   setting: "setting",
-  added: (what: string, id: string) => `${what} ${id} added`,
-  removed: (what: string, id: string) => `${what} ${id} removed`,
-  changed: (what: string, id: string) => `${what} ${id} changed`,
+  added: (noun: string, id: string) => `${noun} ${id} added`,
+  removed: (noun: string, id: string) => `${noun} ${id} removed`,
+  changed: (noun: string, id: string) => `${noun} ${id} changed`,
   moved: (nodes: number) => `${plural(nodes, "step")} moved`,
 } as const;

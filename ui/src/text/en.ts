@@ -35,7 +35,7 @@ export const text = {
     copied: "Copied",
     denied: "Access denied",
     deniedHint: (role: string) => `You need the ${role} role.`,
-    none: (what: string) => `No ${what}s yet`,
+    none: (noun: string) => `No ${noun}s yet`,
     noneMatches: (total: string) => `No results (${total} total)`,
     clear: "Clear filters",
     missing: "Not found",

@@ -34,27 +34,27 @@ const asSentence = (error: string) =>
 /** Describes an event in one line. */
 export function describeEvent(
   event: HistoryEvent,
-  nameOf: (at: string, id: string) => string = asIs,
+  nameOf: (kind: string, id: string) => string = asIs,
   nowMs?: number,
 ): string {
   const { kind, node = "", part = "", from = "", text = "", version } = event;
   const by = event.by ? event.by : "Hermod";
   const workflow = event.workflows ? plural(event.workflows, "workflow") : (event.workflow ?? "");
-  const lasts = event.until_ms == null;
-  const lasted = () => {
-    if (lasts && nowMs === undefined) return "(ongoing)";
+  const isOngoing = event.until_ms == null;
+  const durationText = () => {
+    if (isOngoing && nowMs === undefined) return "(ongoing)";
     const ms = (event.until_ms ?? nowMs ?? event.at_ms) - event.at_ms;
-    return `for ${ms < 1_000 ? "less than 1 s" : span(ms)}${lasts ? " (ongoing)" : ""}`;
+    return `for ${ms < 1_000 ? "less than 1 s" : span(ms)}${isOngoing ? " (ongoing)" : ""}`;
   };
-  const why = text === "" ? "" : `: ${text}`;
+  const reasonSuffix = text === "" ? "" : `: ${text}`;
   const waited = event.waiting ? ` Peak backlog: ${plural(event.waiting, "message")}.` : "";
-  const outage = () => `${lasted()}.${text === "" ? "" : ` ${asSentence(text)}`}${waited}`;
-  const of = workflow === "" ? "" : ` in ${workflow}`;
+  const outage = () => `${durationText()}.${text === "" ? "" : ` ${asSentence(text)}`}${waited}`;
+  const workflowSuffix = workflow === "" ? "" : ` in ${workflow}`;
   switch (kind) {
     case "node_started":
       return `Node ${node} started for the first time`;
     case "node_away":
-      return `Node ${node} down ${lasted()}${why}`;
+      return `Node ${node} down ${durationText()}${reasonSuffix}`;
     case "workflow_started":
       return `${workflow} started on ${node}${version == null ? "" : `, v${version}`}`;
     case "workflow_moved":
@@ -62,15 +62,15 @@ export function describeEvent(
     case "workflow_taken_over":
       return `${workflow} failed over from ${from} to ${node}`;
     case "workflow_failed":
-      return `${workflow} failed ${lasted()}${why}`;
+      return `${workflow} failed ${durationText()}${reasonSuffix}`;
     case "workflow_completed":
       return `${workflow} completed`;
     case "source_away":
-      return `Source ${nameOf("source", part)}${of}: Unreachable ${outage()}`;
+      return `Source ${nameOf("source", part)}${workflowSuffix}: Unreachable ${outage()}`;
     case "sink_away":
-      return `Sink ${nameOf("sink", part)}${of}: Unreachable ${outage()}`;
+      return `Sink ${nameOf("sink", part)}${workflowSuffix}: Unreachable ${outage()}`;
     case "no_room":
-      return `No capacity for new messages${of} ${outage()}`;
+      return `No capacity for new messages${workflowSuffix} ${outage()}`;
     case "workflow_published":
       return `${by} published ${workflow}${version == null ? "" : ` v${version}`}`;
     case "workflow_switched_on":
@@ -84,7 +84,7 @@ export function describeEvent(
     case "administered":
       return `${by}: ${text} ${part || workflow}`;
     case "alert":
-      return `Alert firing ${lasted()}${why}`;
+      return `Alert firing ${durationText()}${reasonSuffix}`;
   }
 }
 
@@ -95,8 +95,8 @@ export function describeEnd(
 ) {
   if (until == null || until === from) return undefined;
   // An alert resolves one minute after its cause clears.
-  const what = kind === "node_away" ? "Back online" : kind === "alert" ? "Alert resolved" : "Resolved";
-  return `${what} at ${time(until)}`;
+  const label = kind === "node_away" ? "Back online" : kind === "alert" ? "Alert resolved" : "Resolved";
+  return `${label} at ${time(until)}`;
 }
 
 /** Strings for the event history and metrics charts. */

@@ -11,9 +11,10 @@ export const liveText = {
     show: "Show in graph",
     settings: "View settings",
     code: (code: string) => `Troubleshoot ${code}`,
-    dead: (letters: number) => `${plural(letters, "open dead letter")}: not delivered, kept for replay`,
+    dead: (deadLetters: number) =>
+      `${plural(deadLetters, "open dead letter")}: not delivered, kept for replay`,
     ofDead: "Dead letter causes",
-    deadAt: (letters: string, at: string, name: string) => `${letters} at ${at} “${name}”`,
+    deadAt: (deadLetters: string, kind: string, name: string) => `${deadLetters} at ${kind} “${name}”`,
     deadSince: "first seen",
     noReason: "no reason given",
   },
@@ -24,8 +25,8 @@ export const liveText = {
     asTable: "Table",
     view: "Graph display",
     stale: (age: string) => `Values are ${age} old`,
-    older: (runs: number, saved: number) =>
-      `Showing the live version, v${runs}. v${saved} is saved but not live yet.`,
+    older: (liveVersion: number, saved: number) =>
+      `Showing the live version, v${liveVersion}. v${saved} is saved but not live yet.`,
     stopped: (saved: number) => `The workflow is not running. Showing the saved version, v${saved}.`,
     errors: (errors: string) => `${errors} failed`,
     waiting: (waiting: string) => `${waiting} waiting`,

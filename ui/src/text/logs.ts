@@ -22,8 +22,8 @@ export const logs = {
   lost: (age: string) => `Disconnected for ${age}. Missed lines are loaded when the node responds again.`,
   restarted: "The node restarted. Earlier lines are no longer available here.",
   lines: (n: string) => `${n} lines`,
-  count: (shown: string, held: string, isNarrow: boolean) =>
-    isNarrow ? `${shown} of ${held} lines` : `${held} lines`,
+  count: (shown: string, total: string, isNarrow: boolean) =>
+    isNarrow ? `${shown} of ${total} lines` : `${total} lines`,
   then: "Logs around",
   noneThen: "No logs retained for this minute",
   noneThenHint:

@@ -21,16 +21,16 @@ export const summaryText = {
   onTheWay: (count: number) => `${messages(count)} in flight`,
   allDelivered: "nothing waiting, none lost",
   /** The failing source or sink, how many others are failing, for how long, and the error. */
-  trouble: (what: string, name: string, others: number, lasts: string | undefined, reason: string) =>
-    `${what} ${name}${others > 0 ? ` (and ${others} more)` : ""}${lasts ? ` failing for ${lasts}` : ""}: ${reason}`,
+  trouble: (kind: string, name: string, others: number, duration: string | undefined, reason: string) =>
+    `${kind} ${name}${others > 0 ? ` (and ${others} more)` : ""}${duration ? ` failing for ${duration}` : ""}: ${reason}`,
   named: (name: string) => `“${name}”`,
   paused: (names: readonly string[]) =>
     `${names.join(", ")} ${names.length === 1 ? "is" : "are"} paused by a user`,
-  butDead: (said: string, dead: number) =>
-    `${said}, but ${plural(dead, "dead letter")} ${dead === 1 ? "is" : "are"} undelivered`,
+  butDead: (summary: string, dead: number) =>
+    `${summary}, but ${plural(dead, "dead letter")} ${dead === 1 ? "is" : "are"} undelivered`,
   noReason: "no reason given",
   askedAgain: "reconnecting to sources and sinks",
-  noInput: (lasts: string) => `no input for ${lasts}`,
+  noInput: (duration: string) => `no input for ${duration}`,
   lastHeard: (ago: string) => `last reported ${ago}`,
   neverHeard: "no status reported",
   noNode: "not assigned to a node yet",
@@ -38,7 +38,7 @@ export const summaryText = {
   asked: "connecting to sources and sinks",
   ended: "end of source reached, nothing waiting",
   neverRun: "never started; start it to ingest messages",
-  stopped: (kept: number) =>
-    `not ingesting; ${kept > 0 ? `${messages(kept)} buffered for the next start` : "nothing waiting"}`,
+  stopped: (buffered: number) =>
+    `not ingesting; ${buffered > 0 ? `${messages(buffered)} buffered for the next start` : "nothing waiting"}`,
   blocked: "waiting on upstream",
 } as const;

@@ -27,7 +27,7 @@ export const workflowText = {
   },
   version: {
     same: (version: number) => `v${version} live`,
-    other: (runs: number, saved: number) => `v${runs} live, v${saved} saved`,
+    other: (liveVersion: number, saved: number) => `v${liveVersion} live, v${saved} saved`,
     idle: (saved: number) => `v${saved} saved, not live`,
   },
   template: {

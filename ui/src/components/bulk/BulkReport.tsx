@@ -12,16 +12,16 @@ export function BulkReport({ kind }: { kind: ResourceKind }) {
   const order = useBulkJobs((orders) => orders[kind]);
   if (!order) return null;
   const { verb, ids, done, left, state, broken } = order;
-  const runs = state === "running";
+  const isRunning = state === "running";
   const dealtWith = done + left.length;
   return (
     <Card withBorder p="sm" data-testid="report">
       <Stack gap={6}>
         <Group justify="space-between" gap="xs" wrap="nowrap" align="flex-start">
           <Text size="sm" fw={600} role="status">
-            {runs ? text.running(verb, dealtWith, ids.length, kind) : summary(order)}
+            {isRunning ? text.running(verb, dealtWith, ids.length, kind) : summary(order)}
           </Text>
-          {runs ? (
+          {isRunning ? (
             <Button size="xs" variant="default" onClick={() => cancelBulkJob(kind)}>
               {base.action.cancel}
             </Button>
@@ -36,13 +36,13 @@ export function BulkReport({ kind }: { kind: ResourceKind }) {
             </ActionIcon>
           )}
         </Group>
-        {runs && <Progress value={(dealtWith / ids.length) * 100} aria-label={text.progress} />}
-        {!runs && left.length > 0 && (
+        {isRunning && <Progress value={(dealtWith / ids.length) * 100} aria-label={text.progress} />}
+        {!isRunning && left.length > 0 && (
           <List size="sm">
-            {byReason(left).map((alike) => (
-              <List.Item key={`${alike.came} ${alike.why}`} style={{ overflowWrap: "anywhere" }}>
-                <ServerMessage>{text.left(alike.came, alike.ids.length, alike.why)}</ServerMessage>{" "}
-                {text.names(alike.ids)}
+            {byReason(left).map((group) => (
+              <List.Item key={`${group.came} ${group.why}`} style={{ overflowWrap: "anywhere" }}>
+                <ServerMessage>{text.left(group.came, group.ids.length, group.why)}</ServerMessage>{" "}
+                {text.names(group.ids)}
               </List.Item>
             ))}
           </List>

@@ -37,7 +37,7 @@ interface Props {
 
 /** A list's bulk action toolbar. */
 export function BulkToolbar({ kind, bulkActions, here, total, narrow, picked, pick }: Props) {
-  const [asked, setAsked] = useState<BulkAction>();
+  const [pendingAction, setPendingAction] = useState<BulkAction>();
   const isBusy = useBulkJobs((orders) => orders[kind]?.state === "running");
   const client = useQueryClient();
   const all = useMutation({
@@ -45,7 +45,7 @@ export function BulkToolbar({ kind, bulkActions, here, total, narrow, picked, pi
     onSuccess: (ids) => pick(new Set(ids)),
   });
   const begin = async ({ verb, act }: Pick<BulkAction, "verb" | "act">) => {
-    setAsked(undefined);
+    setPendingAction(undefined);
     pick(NONE);
     await runBulkJob(kind, verb, [...picked], act);
     for (const key of [kind, "workflow", "tags"]) await client.invalidateQueries({ queryKey: [key] });
@@ -73,7 +73,7 @@ export function BulkToolbar({ kind, bulkActions, here, total, narrow, picked, pi
               size="xs"
               loading={isBusy}
               {...(bulkAction.danger ? { variant: "light", color: "red" } : { variant: "default" })}
-              onClick={() => setAsked(bulkAction)}
+              onClick={() => setPendingAction(bulkAction)}
             >
               {bulkAction.verb.do}
             </ActionButton>
@@ -88,18 +88,18 @@ export function BulkToolbar({ kind, bulkActions, here, total, narrow, picked, pi
         )}
       </SelectionBar>
       {all.error && <ErrorAlert error={all.error} />}
-      {asked && (
+      {pendingAction && (
         <Confirm
-          title={text.title(asked.verb, picked.size, kind)}
-          submit={asked.verb.do}
-          danger={asked.danger ?? false}
-          onConfirm={() => void begin(asked)}
-          onClose={() => setAsked(undefined)}
+          title={text.title(pendingAction.verb, picked.size, kind)}
+          submit={pendingAction.verb.do}
+          danger={pendingAction.danger ?? false}
+          onConfirm={() => void begin(pendingAction)}
+          onClose={() => setPendingAction(undefined)}
         >
           <Text size="sm" fw={600} style={{ overflowWrap: "anywhere" }}>
             {text.names([...picked])}
           </Text>
-          <Text size="sm">{asked.effect}</Text>
+          <Text size="sm">{pendingAction.effect}</Text>
         </Confirm>
       )}
     </>

@@ -4,7 +4,7 @@ import { bulkText } from "../../text/bulk";
 import { CONCURRENCY, byReason, cancelBulkJob, runBulkJob, useBulkJobs } from "./job";
 import type { Outcome } from "./outcome";
 
-const ids = Array.from({ length: 20 }, (_, at) => `w${at}`);
+const ids = Array.from({ length: 20 }, (_, index) => `w${index}`);
 const turn = () => new Promise((resolve) => setTimeout(resolve));
 const job = () => useBulkJobs.getState().workflows;
 const { verb } = bulkText;
@@ -27,26 +27,26 @@ test("D16: limits concurrency and reports every item", async () => {
 });
 
 test("D16: a canceled job finishes requests in flight and starts no more", async () => {
-  const asked: string[] = [];
+  const requestedIds: string[] = [];
   await runBulkJob("workflows", verb.delete, ids, async (id) => {
-    asked.push(id);
+    requestedIds.push(id);
     await turn();
     if (id === "w5") cancelBulkJob("workflows");
     return { came: "done" };
   });
   expect(job()?.state).toBe("cancelled");
-  expect(job()?.done).toBe(asked.length);
-  expect(asked.length).toBeLessThan(ids.length);
+  expect(job()?.done).toBe(requestedIds.length);
+  expect(requestedIds.length).toBeLessThan(ids.length);
 });
 
 test("aborts when the node is unreachable", async () => {
-  let asked = 0;
+  let requestCount = 0;
   await runBulkJob("workflows", verb.start, ids, async () => {
-    asked += 1;
+    requestCount += 1;
     await turn();
     throw Problem.unreachable();
   });
-  expect(asked).toBe(CONCURRENCY);
+  expect(requestCount).toBe(CONCURRENCY);
   expect(job()).toMatchObject({ state: "cancelled", done: 0, broken: { status: 0 } });
 });
 

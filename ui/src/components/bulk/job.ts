@@ -46,13 +46,13 @@ export async function runBulkJob(
 ): Promise<void> {
   useBulkJobs.setState({ [kind]: { verb, ids, done: 0, left: [], state: "running" } });
   const waiting = ids.values();
-  const mine = () => {
+  const currentJob = () => {
     const order = useBulkJobs.getState()[kind];
     // Late results must not count toward the next job.
     return order?.ids === ids ? order : undefined;
   };
   const update = (change: (order: BulkJob) => Partial<BulkJob>) => {
-    const order = mine();
+    const order = currentJob();
     if (order) useBulkJobs.setState({ [kind]: { ...order, ...change(order) } });
   };
   const work = async () => {
@@ -61,7 +61,7 @@ export async function runBulkJob(
       update(({ done, left }) =>
         outcome.came === "done" ? { done: done + 1 } : { left: [...left, { id, ...outcome }] },
       );
-      if (mine()?.state !== "running") return;
+      if (currentJob()?.state !== "running") return;
     }
   };
   try {

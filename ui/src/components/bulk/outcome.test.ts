@@ -18,8 +18,8 @@ test("D16: expected errors are skipped and others fail, each with a reason", asy
 });
 
 test("reports the specific validation error", async () => {
-  const at = [{ pointer: "/tags", message: "at most 20", warning: false }];
-  const problem = new Problem(422, { detail: "1 value is invalid", errors: at });
+  const fieldErrors = [{ pointer: "/tags", message: "at most 20", warning: false }];
+  const problem = new Problem(422, { detail: "1 value is invalid", errors: fieldErrors });
   expect(await attempt(() => Promise.reject(problem))).toEqual({ came: "failed", why: "at most 20" });
 });
 

@@ -11,9 +11,9 @@ export interface SkippedOrFailed {
 
 export const DONE: Outcome = { came: "done" };
 
-export const skipped = (why: string): Outcome => ({ came: "skipped", why });
+export const skipped = (reason: string): Outcome => ({ came: "skipped", why: reason });
 
-export const failed = (why: string): Outcome => ({ came: "failed", why: why || bulkText.why.unknown });
+export const failed = (reason: string): Outcome => ({ came: "failed", why: reason || bulkText.why.unknown });
 
 /** Applies an action to one item. `expected` gives the skip reason for errors that are not failures. */
 export async function attempt(
@@ -26,8 +26,8 @@ export async function attempt(
     const problem = asProblem(error);
     if (problem.isMissing) return skipped(bulkText.why.gone);
     if (problem.isConflict) return skipped(bulkText.why.changed);
-    const why = expected(problem);
-    if (why !== undefined) return skipped(why);
+    const reason = expected(problem);
+    if (reason !== undefined) return skipped(reason);
     // These errors would affect every remaining item too.
     if (problem.isUnreachable || problem.status === 401) throw problem;
     // A specific validation error is more useful than the summary.

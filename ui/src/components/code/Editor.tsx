@@ -25,18 +25,18 @@ export function Editor({
   marked,
   onChange,
 }: CodeTextProps) {
-  const place = useRef<HTMLDivElement>(null);
-  const begun = useRef(initial);
+  const containerRef = useRef<HTMLDivElement>(null);
+  const initialRef = useRef(initial);
   const shown = useRef<EditorView>(undefined);
-  const told = useRef(onChange);
+  const onChangeRef = useRef(onChange);
   useEffect(() => {
-    told.current = onChange;
+    onChangeRef.current = onChange;
   });
   useEffect(() => {
-    if (!place.current) return;
+    if (!containerRef.current) return;
     const view = new EditorView({
-      parent: place.current,
-      state: exactState(begun.current, [
+      parent: containerRef.current,
+      state: exactState(initialRef.current, [
         basicSetup,
         json(),
         syntaxHighlighting(classHighlighter),
@@ -48,7 +48,7 @@ export function Editor({
         }),
         EditorState.readOnly.of(readOnly),
         EditorView.updateListener.of((update) => {
-          if (update.docChanged) told.current?.(update.state.sliceDoc());
+          if (update.docChanged) onChangeRef.current?.(update.state.sliceDoc());
         }),
       ]),
     });
@@ -61,5 +61,5 @@ export function Editor({
     shown.current?.dispatch({ selection: { anchor: marked.from, head: marked.to }, scrollIntoView: true });
     shown.current?.focus();
   }, [marked]);
-  return <div ref={place} className="code" />;
+  return <div ref={containerRef} className="code" />;
 }

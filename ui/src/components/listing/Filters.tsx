@@ -73,18 +73,18 @@ interface Chosen {
 
 function TagSelect({ kind, ...chosen }: Chosen & { kind: ResourceKind }) {
   const { data: tags } = useQuery(tagsQuery);
-  const known = Object.entries(tags?.[kind] ?? {}).map(([value, n]) => ({
+  const tagOptions = Object.entries(tags?.[kind] ?? {}).map(([value, n]) => ({
     value,
     label: text.tag(value, n),
   }));
-  if (known.length === 0 && chosen.chosen === undefined) return null;
-  return <Choice label={text.anyTag} data={known} {...chosen} />;
+  if (tagOptions.length === 0 && chosen.chosen === undefined) return null;
+  return <Choice label={text.anyTag} data={tagOptions} {...chosen} />;
 }
 
 function TypeSelect({ kind, ...chosen }: Chosen & { kind: ResourceKind }) {
   const { data: connectors } = useQuery(connectorsQuery);
-  const mine = connectors?.filter(({ direction }) => `${direction}s` === kind) ?? [];
-  const data = mine.map(({ type, title }) => ({ value: type, label: title }));
+  const matchingConnectors = connectors?.filter(({ direction }) => `${direction}s` === kind) ?? [];
+  const data = matchingConnectors.map(({ type, title }) => ({ value: type, label: title }));
   return <Choice label={text.anyType} data={data} {...chosen} />;
 }
 

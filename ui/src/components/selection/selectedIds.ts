@@ -17,8 +17,8 @@ export function toggled(picked: SelectedIds, names: readonly string[], on: boole
 
 /** A list's selection state. It resets when the filter changes. */
 export function useSelectedIds(filter: string): [SelectedIds, (picked: SelectedIds) => void] {
-  const [held, setHeld] = useState({ filter, picked: NONE });
-  if (held.filter !== filter) setHeld({ filter, picked: NONE });
-  const picked = held.filter === filter ? held.picked : NONE;
-  return [picked, (next) => setHeld({ filter, picked: next })];
+  const [selection, setSelection] = useState({ filter, picked: NONE });
+  if (selection.filter !== filter) setSelection({ filter, picked: NONE });
+  const picked = selection.filter === filter ? selection.picked : NONE;
+  return [picked, (next) => setSelection({ filter, picked: next })];
 }

@@ -26,16 +26,16 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
   const [wrong, setWrong] = useState<readonly Name[]>([]);
   const apply = () => {
     const next: Partial<Record<Name, string | number>> = {};
-    const bad: Name[] = [];
+    const invalid: Name[] = [];
     for (const name of TEXTS) if (typed[name].trim() !== "") next[name] = typed[name].trim();
     for (const name of TIMES) {
       if (typed[name].trim() === "") continue;
       const ms = parseTime(typed[name], zone);
-      if (ms === undefined) bad.push(name);
+      if (ms === undefined) invalid.push(name);
       else next[name] = ms;
     }
-    setWrong(bad);
-    if (bad.length === 0) go(next as AuditSearch);
+    setWrong(invalid);
+    if (invalid.length === 0) go(next as AuditSearch);
   };
   return (
     <form

@@ -42,17 +42,17 @@ test("an array replaced by an object is one change", () => {
 });
 
 test("parses RFC 3339, the display format and Unix seconds", () => {
-  const at = Date.UTC(2026, 10, 25, 3, 4, 5);
+  const timeMs = Date.UTC(2026, 10, 25, 3, 4, 5);
   for (const text of [
     "2026-11-25T03:04:05Z",
     "2026-11-25 03:04:05 UTC",
     "2026-11-25T04:04:05+01:00",
     "2026-11-25 02:04:05 −01:00",
-    String(at / 1000),
-    String(at),
+    String(timeMs / 1000),
+    String(timeMs),
     "2026-11-25 03:04:05",
   ]) {
-    expect([text, parseTime(text, "UTC")]).toEqual([text, at]);
+    expect([text, parseTime(text, "UTC")]).toEqual([text, timeMs]);
   }
   expect(parseTime("2026-11-25", "UTC")).toBe(Date.UTC(2026, 10, 25));
   expect(parseTime("2026-11-25", "local")).toBe(new Date(2026, 10, 25).getTime());

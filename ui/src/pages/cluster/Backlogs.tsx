@@ -34,7 +34,7 @@ function Standing({ backlog }: { backlog: Backlog }) {
 export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
   const [losing, setLosing] = useState<Backlog>();
   if (backlogs.length === 0) return <Empty title={strings.noBacklogs}>{strings.noBacklogsHint}</Empty>;
-  const stranded = backlogs.filter((backlog) => backlogStateOf(backlog) === "stranded");
+  const orphaned = backlogs.filter((backlog) => backlogStateOf(backlog) === "stranded");
   const columns: Column<Backlog>[] = [
     {
       key: "workflow",
@@ -76,12 +76,12 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
   ];
   return (
     <>
-      {stranded.length > 0 && (
+      {orphaned.length > 0 && (
         <Alert
           color="red"
           variant="outline"
           icon={<IconAlertTriangle />}
-          title={strings.strandedSum(stranded.length, messagesOf(stranded))}
+          title={strings.strandedSum(orphaned.length, messagesOf(orphaned))}
         >
           {strings.backlogsHint}
         </Alert>

@@ -79,7 +79,7 @@ function Silent({ sinceMs }: { sinceMs: number }) {
 }
 
 function Quorum({ cluster }: { cluster: Cluster }) {
-  const known = [
+  const facts = [
     // A store without terms has no leader.
     ...(cluster.term == null ? [] : [strings.leader(cluster.leader), strings.term(cluster.term)]),
     strings.askedOf(cluster.node),
@@ -87,7 +87,7 @@ function Quorum({ cluster }: { cluster: Cluster }) {
   if (!cluster.writable)
     return (
       <Alert color="red" icon={<IconAlertTriangle />} title={strings.readOnly} role="alert">
-        {[strings.readOnlyHint, quorum(cluster), known].join(" ")}
+        {[strings.readOnlyHint, quorum(cluster), facts].join(" ")}
       </Alert>
     );
   return (
@@ -96,7 +96,7 @@ function Quorum({ cluster }: { cluster: Cluster }) {
         {quorum(cluster)}
       </Text>
       <Text size="sm" c="dimmed">
-        {known}
+        {facts}
       </Text>
     </Stack>
   );

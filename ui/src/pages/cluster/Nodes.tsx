@@ -25,7 +25,7 @@ const ROLE_COLORS: Readonly<Record<string, string>> = { leader: "teal", candidat
 
 /** Cluster members and their administrative actions. */
 export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
-  const [asked, setAsked] = useState<PendingAction>();
+  const [pendingAction, setPendingAction] = useState<PendingAction>();
   if (cluster.members.length === 0) return <Empty title={strings.noNodes} />;
   const columns: Column<Member>[] = [
     {
@@ -82,7 +82,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
             role="Administrator"
             size="xs"
             variant="default"
-            onClick={() => setAsked({ member, what: "lead" })}
+            onClick={() => setPendingAction({ member, what: "lead" })}
           >
             {strings.lead}
           </ActionButton>
@@ -93,14 +93,14 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           size="xs"
           variant="light"
           color="red"
-          onClick={() => setAsked({ member, what: "remove" })}
+          onClick={() => setPendingAction({ member, what: "remove" })}
         >
           {strings.remove}
         </ActionButton>
       </Group>
     ),
   };
-  const close = () => setAsked(undefined);
+  const close = () => setPendingAction(undefined);
   return (
     <>
       <StackTable
@@ -110,9 +110,11 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
         columns={hostsStore(cluster) && cluster.members.length > 1 ? [...columns, actions] : columns}
         rowKey={(member) => member.id}
       />
-      {asked?.what === "lead" && <Lead member={asked.member} leader={cluster.leader} onClose={close} />}
-      {asked?.what === "remove" && (
-        <Remove member={asked.member} cluster={cluster} backlogs={backlogs} onClose={close} />
+      {pendingAction?.what === "lead" && (
+        <Lead member={pendingAction.member} leader={cluster.leader} onClose={close} />
+      )}
+      {pendingAction?.what === "remove" && (
+        <Remove member={pendingAction.member} cluster={cluster} backlogs={backlogs} onClose={close} />
       )}
     </>
   );

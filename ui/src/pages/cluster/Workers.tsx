@@ -42,8 +42,8 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
     mutationFn: ({ worker, draining }: { worker: Worker; draining: boolean }) =>
       setDraining(worker.id, draining),
     onSuccess: (worker) => {
-      const said = worker.draining ? strings.drainDone : strings.resumeDone;
-      notifications.show({ message: said(worker.name) });
+      const message = worker.draining ? strings.drainDone : strings.resumeDone;
+      notifications.show({ message: message(worker.name) });
     },
     onSettled: () => client.invalidateQueries({ queryKey: ["workers"] }),
   });

@@ -30,10 +30,13 @@ test("describes the quorum, and claims none for an external database", () => {
 });
 
 test("a lost quorum is not described as one failure away", () => {
-  const heard = (name: string) => ({ ...member(name), heard_ms_ago: 0 });
-  const lost = cluster({ writable: false, members: [heard("a"), member("b"), member("c")] });
+  const reachableMember = (name: string) => ({ ...member(name), heard_ms_ago: 0 });
+  const lost = cluster({ writable: false, members: [reachableMember("a"), member("b"), member("c")] });
   expect(quorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, but needs 2/);
-  const electing = cluster({ writable: false, members: [heard("a"), heard("b"), member("c")] });
+  const electing = cluster({
+    writable: false,
+    members: [reachableMember("a"), reachableMember("b"), member("c")],
+  });
   expect(quorum(electing)).toMatch(/^No fault tolerance: if another/);
 });
 

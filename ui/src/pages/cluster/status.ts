@@ -7,8 +7,8 @@ import { isReachable } from "../dashboard/quorum";
 export function quorum(cluster: Cluster): string {
   if (cluster.term == null) return strings.noQuorum;
   const voters = cluster.members.filter((member) => member.voter).length;
-  const heard = cluster.members.filter((member) => member.voter && isReachable(member)).length;
-  if (!cluster.writable && heard * 2 <= voters) return strings.quorumLost(heard, voters);
+  const reachableVoters = cluster.members.filter((member) => member.voter && isReachable(member)).length;
+  if (!cluster.writable && reachableVoters * 2 <= voters) return strings.quorumLost(reachableVoters, voters);
   return voters === 1 ? strings.single : strings.survives(cluster.survives, voters);
 }
 
@@ -25,10 +25,10 @@ export function backlogStateOf(backlog: Backlog): "barred" | "stranded" | "inUse
 
 /** The total messages in some streams. If a count is unknown, the total is a lower bound. */
 export function messagesOf(backlogs: readonly Backlog[]): string {
-  const known = backlogs.flatMap((backlog) => backlog.messages ?? []);
-  if (known.length === 0 && backlogs.length > 0) return "–";
-  const sum = grouped(known.reduce((all, each) => all + each, 0));
-  return known.length < backlogs.length ? `≥ ${sum}` : sum;
+  const messageCounts = backlogs.flatMap((backlog) => backlog.messages ?? []);
+  if (messageCounts.length === 0 && backlogs.length > 0) return "–";
+  const sum = grouped(messageCounts.reduce((all, each) => all + each, 0));
+  return messageCounts.length < backlogs.length ? `≥ ${sum}` : sum;
 }
 
 const ORDER = { stranded: 0, inUse: 1, barred: 2 } as const;

@@ -34,9 +34,12 @@ export function ConnectionForm({
   readOnly: boolean;
   fresh: boolean;
 }) {
-  const given = connector?.schema as Schema | undefined;
-  const asked = useMemo(() => (given && fresh ? forNew(given) : given), [given, fresh]);
-  const schema = useReferences(asked, scalar(member(value, "id")));
+  const connectorSchema = connector?.schema as Schema | undefined;
+  const formSchema = useMemo(
+    () => (connectorSchema && fresh ? forNew(connectorSchema) : connectorSchema),
+    [connectorSchema, fresh],
+  );
+  const schema = useReferences(formSchema, scalar(member(value, "id")));
   const named = probedField(side, value);
   const note = named === undefined ? undefined : { below: named, says: <DetectedSettings value={value} /> };
   const own = databaseFields(side, connector, value);

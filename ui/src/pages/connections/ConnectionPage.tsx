@@ -59,7 +59,7 @@ function UsedBy({ side, id }: { side: Side; id: string }) {
 }
 
 function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
-  const [asked, setAsked] = useState<string>();
+  const [pendingEtag, setPendingEtag] = useState<string>();
   const client = useQueryClient();
   const navigate = useNavigate();
   const strings = text.side[side];
@@ -80,20 +80,20 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
         variant="default"
         onClick={() => {
           remove.reset();
-          setAsked(etag);
+          setPendingEtag(etag);
         }}
       >
         {base.action.delete}
       </ActionButton>
-      {asked !== undefined && (
+      {pendingEtag !== undefined && (
         <Confirm
           title={text.deleteTitle(strings.one, id)}
           submit={base.action.delete}
           danger
           pending={remove.isPending}
           error={remove.error}
-          onConfirm={() => remove.mutate(asked)}
-          onClose={() => setAsked(undefined)}
+          onConfirm={() => remove.mutate(pendingEtag)}
+          onClose={() => setPendingEtag(undefined)}
         >
           <Text>{text.deleteText}</Text>
           {users.data && users.data.length > 0 && (

@@ -33,14 +33,14 @@ export function ConnectionStatus({ uses }: { uses: readonly ConnectionUsage[] | 
 function ConnectionError({ use: { reason, sinceMs, waiting } }: { use: ConnectionUsage }) {
   const now = useNow();
   if (reason === undefined) return null;
-  const said = [
+  const parts = [
     sinceMs === undefined ? "" : text.since(span(now - sinceMs)),
     reason,
     waiting === undefined || waiting === 0 ? "" : text.waiting(waiting),
   ];
   return (
     <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-      <ServerMessage>{said.filter(Boolean).join("; ")}</ServerMessage>
+      <ServerMessage>{parts.filter(Boolean).join("; ")}</ServerMessage>
     </Text>
   );
 }
@@ -54,8 +54,8 @@ export function Uses({
   uses: readonly ConnectionUsage[];
 }) {
   const rank = (workflow: string) => {
-    const at = uses.findIndex((use) => use.workflow === workflow);
-    return at === -1 ? uses.length : at;
+    const index = uses.findIndex((use) => use.workflow === workflow);
+    return index === -1 ? uses.length : index;
   };
   return (
     <List listStyleType="none" spacing="xs">

@@ -11,13 +11,13 @@ const text = connectionText.test;
 
 /** A connection test result, with the failed step and its cause. */
 export function ConnectionTestResult({ probe }: { probe: Probe }) {
-  const took = unitText.ms(count(probe.took_ms));
+  const duration = unitText.ms(count(probe.took_ms));
   return (
     <Alert
       color={probe.ok ? "teal" : "red"}
       role={probe.ok ? "status" : "alert"}
       icon={probe.ok ? <IconCheck /> : <IconX />}
-      title={probe.ok ? text.ok(probe.step, took) : text.failed(probe.step, took)}
+      title={probe.ok ? text.ok(probe.step, duration) : text.failed(probe.step, duration)}
       data-testid="tried"
     >
       {probe.findings && probe.findings.length > 0 ? (

@@ -24,10 +24,10 @@ export function probedField(side: Side, value: JsonObject): string | undefined {
 /** Shows what the node detects at the source's location as the user types. */
 export function DetectedSettings({ value }: { value: JsonObject }) {
   const can = useCan()(OPERATIONS.sources.test);
-  const [asked] = useDebouncedValue(printExact(value), PAUSE_MS);
+  const [debouncedConfig] = useDebouncedValue(printExact(value), PAUSE_MS);
   const { data } = useQuery({
-    queryKey: ["sources", "found", asked],
-    queryFn: () => testConnection("sources", parseExact(asked) as JsonObject),
+    queryKey: ["sources", "found", debouncedConfig],
+    queryFn: () => testConnection("sources", parseExact(debouncedConfig) as JsonObject),
     placeholderData: keepPreviousData,
     retry: false,
     enabled: can,

@@ -33,11 +33,11 @@ export function NewConnection({
       member(value, "id") === undefined
         ? createNamed(side, value, newIdOf(value))
         : createConnection(side, value),
-    onSuccess: async (made) => {
+    onSuccess: async (created) => {
       setDraft(undefined);
       await client.invalidateQueries({ queryKey: [side] });
-      notifications.show({ message: `${text.made}: ${made.id}` });
-      onMade(made.id);
+      notifications.show({ message: `${text.made}: ${created.id}` });
+      onMade(created.id);
     },
   });
   const trying = useConnectionTest(side, value, save);

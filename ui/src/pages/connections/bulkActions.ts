@@ -9,8 +9,8 @@ const { effect, used } = connectionText.bulk;
 const tested = (side: Side, id: string) =>
   attempt(async () => {
     const { ok, step, message, findings } = await testSaved(side, id);
-    const why = message || findings?.map(({ text }) => text).join(" ");
-    return ok ? DONE : failed(why ? `${step}: ${why}` : step);
+    const reason = message || findings?.map(({ text }) => text).join(" ");
+    return ok ? DONE : failed(reason ? `${step}: ${reason}` : step);
   });
 
 /** The server rejects deleting one that a workflow uses. */

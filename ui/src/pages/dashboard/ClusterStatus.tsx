@@ -51,18 +51,18 @@ export function ClusterLine() {
 export function OrphanedBacklogs() {
   const { data, error, refetch } = useQuery({ ...backlogsQuery, refetchInterval: 15_000 });
   if (isFailure(error) && !data) return <ErrorAlert error={error} retry={() => void refetch()} />;
-  const stranded = data?.data.filter((stream) => stream.stranded && !stream.barred) ?? [];
-  if (stranded.length === 0) return null;
+  const orphaned = data?.data.filter((stream) => stream.stranded && !stream.barred) ?? [];
+  if (orphaned.length === 0) return null;
   const strings = dashboardText.stranded;
   return (
     <ClusterProblem
       name="stranded"
       color="red"
-      title={strings.title(stranded.length)}
+      title={strings.title(orphaned.length)}
       hint={strings.hint}
       more={strings.more}
     >
-      {stranded.slice(0, 10).map(({ workflow, node, stream, messages }) => (
+      {orphaned.slice(0, 10).map(({ workflow, node, stream, messages }) => (
         <List.Item key={`${node} ${stream}`}>{strings.stream(workflow, node, count(messages))}</List.Item>
       ))}
     </ClusterProblem>

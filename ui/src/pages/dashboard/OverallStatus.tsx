@@ -22,8 +22,8 @@ export function OverallStatus({
     const { inRate, waiting, oldestMs } = totals(all);
     const old = oldestMs === undefined ? "" : strings.oldest(span(oldestMs));
     // The rate is unknown for the first few seconds.
-    const comes = inRate === undefined ? undefined : rate(inRate);
-    return <Text data-testid="sentence">{strings.well(comes, count(waiting), old)}</Text>;
+    const rateText = inRate === undefined ? undefined : rate(inRate);
+    return <Text data-testid="sentence">{strings.well(rateText, count(waiting), old)}</Text>;
   }
   const { workflow, statusSummary } = worst;
   return (

@@ -22,8 +22,8 @@ export function statusOf({ metrics, workflow }: SummarizedWorkflow): Status | nu
 
 /** The rate of the slowest sink. */
 export function slowest(rates: Readonly<Record<string, number>> | undefined): number | undefined {
-  const known = Object.values(rates ?? {});
-  return known.length === 0 ? undefined : Math.min(...known);
+  const values = Object.values(rates ?? {});
+  return values.length === 0 ? undefined : Math.min(...values);
 }
 
 /** Whether a workflow needs attention, because of its health or its open dead letters. */
@@ -58,8 +58,8 @@ type WithDisk = Member & { readonly disk: Disk };
 
 /** Nodes with known disk usage, fullest first. */
 export function byFreeSpace(members: readonly Member[]): WithDisk[] {
-  const known = members.flatMap((member) => (member.disk ? [{ ...member, disk: member.disk }] : []));
-  return known.sort((a, b) => usedFraction(b.disk) - usedFraction(a.disk) || a.name.localeCompare(b.name));
+  const withDisk = members.flatMap((member) => (member.disk ? [{ ...member, disk: member.disk }] : []));
+  return withDisk.sort((a, b) => usedFraction(b.disk) - usedFraction(a.disk) || a.name.localeCompare(b.name));
 }
 
 /** Nodes with nearly full disks, fullest first. */

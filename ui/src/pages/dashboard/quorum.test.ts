@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
 import { quorum, type Cluster } from "./quorum";
 
-const member = (name: string, heard: number | null, voter = true) => ({
+const member = (name: string, lastContactMs: number | null, voter = true) => ({
   name,
   id: name,
   address: "",
   role: "follower",
   voter,
-  heard_ms_ago: heard,
+  heard_ms_ago: lastContactMs,
 });
 
 const cluster = (over: Partial<Cluster>): Cluster => ({
@@ -28,10 +28,10 @@ test("describes the quorum", () => {
 
 test("D6: unreachable and unknown nodes do not count toward the quorum", () => {
   const members = [member("a", 0), member("b", 9_000), member("c", null)];
-  const said = quorum(cluster({ members, survives: 0, leader: null, writable: false }));
-  expect(said.alarming).toBe(true);
-  expect(said.sentence).toContain("1 of 3 nodes, quorum lost, no known leader. The cluster is read-only");
-  expect(said.sentence).toMatch(/^b, c are unreachable\. 1 of 3/);
+  const summary = quorum(cluster({ members, survives: 0, leader: null, writable: false }));
+  expect(summary.alarming).toBe(true);
+  expect(summary.sentence).toContain("1 of 3 nodes, quorum lost, no known leader. The cluster is read-only");
+  expect(summary.sentence).toMatch(/^b, c are unreachable\. 1 of 3/);
 });
 
 test("a single node or an external database claims no quorum", () => {

@@ -26,18 +26,18 @@ export function quorum({ members, survives, leader, writable }: Cluster): Quorum
     return { alarming: !writable, sentence: writable ? shared : `${shared}. ${strings.readOnly}` };
   }
   const silent = voters.filter((voter) => !isReachable(voter));
-  const heard = voters.length - silent.length;
+  const reachable = voters.length - silent.length;
   const parts =
     voters.length === 1 && members.length === 1
       ? [strings.single]
       : [
-          strings.of(heard, voters.length),
-          !writable && heard * 2 <= voters.length ? strings.quorumLost : strings.survives(survives),
+          strings.of(reachable, voters.length),
+          !writable && reachable * 2 <= voters.length ? strings.quorumLost : strings.survives(survives),
           leader == null ? strings.noLeader : strings.leader(leader),
         ];
   // Name the unreachable nodes first, since that is where to investigate.
-  const away = silent.length === 0 ? "" : `${strings.silent(silent.map(({ name }) => name))} `;
-  const sentence = `${away}${parts.join(", ")}`;
+  const unreachableText = silent.length === 0 ? "" : `${strings.silent(silent.map(({ name }) => name))} `;
+  const sentence = `${unreachableText}${parts.join(", ")}`;
   return {
     alarming: !writable || silent.length > 0,
     sentence: writable ? sentence : `${sentence}. ${strings.readOnly}`,

@@ -13,12 +13,12 @@ export function AllWorkflowCauses() {
   return (
     <Loaded query={query}>
       {(found) => {
-        const away = unresponsiveNodes(found);
+        const unresponsive = unresponsiveNodes(found);
         return (
           <Stack gap="md">
-            <UnresponsiveNodes nodes={away} />
+            <UnresponsiveNodes nodes={unresponsive} />
             {found.total === 0 ? (
-              <NoDeadLetters known={away.length === 0} />
+              <NoDeadLetters known={unresponsive.length === 0} />
             ) : (
               <>
                 <Text fw={600} size="lg" role="status">

@@ -50,9 +50,9 @@ export function BulkActionDialog(props: Props) {
   });
   const start = useMutation({
     mutationFn: async () => {
-      for (const [at, which] of left.entries()) {
+      for (const [index, which] of left.entries()) {
         await startJob(workflow, { ...order(false), which });
-        setLeft(left.slice(at + 1));
+        setLeft(left.slice(index + 1));
       }
     },
     onSuccess: () => {

@@ -26,7 +26,7 @@ interface Props {
 
 /** Dead letter causes with location and count. Each can be opened, replayed or discarded as a group. */
 export function Causes({ causes, ofMany = false, chosen = false }: Props) {
-  const [asked, setAsked] = useState<{ cause: Cause; action: Action }>();
+  const [pendingAction, setPendingAction] = useState<{ cause: Cause; action: Action }>();
   return (
     <Stack gap="xs" component="section" aria-label={strings.causes}>
       {byCount(causes).map((cause) => (
@@ -34,17 +34,17 @@ export function Causes({ causes, ofMany = false, chosen = false }: Props) {
           key={JSON.stringify([cause.workflow, cause.origin, cause.kind, cause.reason])}
           cause={cause}
           ofMany={ofMany}
-          ask={chosen ? undefined : (action) => setAsked({ cause, action })}
+          ask={chosen ? undefined : (action) => setPendingAction({ cause, action })}
         />
       ))}
-      {asked && (
+      {pendingAction && (
         <BulkActionDialog
-          action={asked.action}
-          workflow={asked.cause.workflow}
-          filter={filterOfCause(asked.cause)}
+          action={pendingAction.action}
+          workflow={pendingAction.cause.workflow}
+          filter={filterOfCause(pendingAction.cause)}
           picked={NONE}
-          number={asked.cause.count}
-          onClose={() => setAsked(undefined)}
+          number={pendingAction.cause.count}
+          onClose={() => setPendingAction(undefined)}
         />
       )}
     </Stack>

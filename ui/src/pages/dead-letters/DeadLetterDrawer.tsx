@@ -48,18 +48,18 @@ function useListed(workflow: string, name: string): DeadLetter | undefined {
   return client
     .getQueriesData<DeadLetterPage>({ queryKey: ["dead-letters", workflow, "list"] })
     .flatMap(([, page]) => page?.data ?? [])
-    .find((letter) => nameOf(letter) === name);
+    .find((deadLetter) => nameOf(deadLetter) === name);
 }
 
 function Letter({ workflow, node, seq }: { workflow: string; node: string; seq: number }) {
   const mayRead = useCan()("getDeadLetter");
   const query = useQuery({ ...letterQuery(workflow, node, seq), enabled: mayRead });
   const listed = useListed(workflow, nameOf({ node, seq }));
-  const letter = query.data ?? listed;
+  const deadLetter = query.data ?? listed;
   return (
     <Stack gap="md">
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
-      {letter && <FailureDetails workflow={workflow} letter={letter} />}
+      {deadLetter && <FailureDetails workflow={workflow} letter={deadLetter} />}
       {!mayRead ? (
         <Text size="sm">{strings.contentsDenied}</Text>
       ) : query.data ? (
@@ -67,8 +67,12 @@ function Letter({ workflow, node, seq }: { workflow: string; node: string; seq: 
       ) : (
         query.isPending && <Loading />
       )}
-      {letter?.replay_of && (
-        <PreviousAttempts workflow={workflow} of={letter.replay_of} after={query.data?.content?.payload} />
+      {deadLetter?.replay_of && (
+        <PreviousAttempts
+          workflow={workflow}
+          of={deadLetter.replay_of}
+          after={query.data?.content?.payload}
+        />
       )}
     </Stack>
   );

@@ -37,9 +37,9 @@ interface Props {
 export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal, total, go }: Props) {
   const calledOf = useNameOf();
   const [picked, pick] = useSelectedIds(JSON.stringify(filter));
-  const [asked, setAsked] = useState<Action>();
+  const [pendingAction, setPendingAction] = useState<Action>();
   const { rows, next } = mergePage(page, PAGE);
-  const open = rows.filter((letter) => letter.state === "open").map(nameOf);
+  const open = rows.filter((deadLetter) => deadLetter.state === "open").map(nameOf);
   if (rows.length === 0 && from === undefined)
     return (
       <Empty
@@ -55,12 +55,17 @@ export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal,
     );
   return (
     <Stack gap="xs" component="section" aria-label={strings.list}>
-      <ActionBar picked={picked} here={open} openTotal={openTotal} pick={pick} ask={setAsked} />
+      <ActionBar picked={picked} here={open} openTotal={openTotal} pick={pick} ask={setPendingAction} />
       <StackTable
         label={strings.list}
         rows={rows}
         columns={[
-          checkboxColumn<DeadLetter>({ nameOf, picked, pick, isFixed: (letter) => letter.state !== "open" }),
+          checkboxColumn<DeadLetter>({
+            nameOf,
+            picked,
+            pick,
+            isFixed: (deadLetter) => deadLetter.state !== "open",
+          }),
           ...columns(workflow, ofOne, filter.closed === true, calledOf),
         ]}
         rowKey={nameOf}
@@ -77,14 +82,14 @@ export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal,
           </Button>
         )}
       </Group>
-      {asked && (
+      {pendingAction && (
         <BulkActionDialog
-          action={asked}
+          action={pendingAction}
           workflow={workflow}
           filter={filter}
           picked={picked}
           number={picked.size === 0 ? openTotal : picked.size}
-          onClose={() => setAsked(undefined)}
+          onClose={() => setPendingAction(undefined)}
           onStarted={() => pick(NONE)}
         />
       )}
@@ -98,36 +103,40 @@ function columns(
   withState: boolean,
   calledOf: NameOf,
 ): Column<DeadLetter>[] {
-  const place: Column<DeadLetter>[] = [
+  const originColumns: Column<DeadLetter>[] = [
     {
       key: "place",
       label: strings.place,
       cell: ({ origin }) => strings.origin(origin.at, calledOf(origin.at, origin.id)),
     },
-    { key: "kind", label: strings.kind, cell: (letter) => letter.kind || "–" },
+    { key: "kind", label: strings.kind, cell: (deadLetter) => deadLetter.kind || "–" },
   ];
-  const state: Column<DeadLetter> = { key: "state", label: strings.state, cell: (letter) => letter.state };
+  const state: Column<DeadLetter> = {
+    key: "state",
+    label: strings.state,
+    cell: (deadLetter) => deadLetter.state,
+  };
   return [
     {
       key: "what",
       label: ofOne ? strings.messageId : strings.reason,
-      cell: (letter) => (
+      cell: (deadLetter) => (
         <Group gap={6}>
           <LinkAnchor
             to="/dead-letters"
-            search={(before) => ({ ...before, workflow, open: nameOf(letter) })}
+            search={(before) => ({ ...before, workflow, open: nameOf(deadLetter) })}
             size="sm"
             lineClamp={2}
             style={{ overflowWrap: "anywhere" }}
           >
-            <VisuallyHidden>{strings.one(nameOf(letter))}: </VisuallyHidden>
+            <VisuallyHidden>{strings.one(nameOf(deadLetter))}: </VisuallyHidden>
             {ofOne ? (
-              letter.message_id
+              deadLetter.message_id
             ) : (
-              <ServerMessage>{letter.reason || strings.one(nameOf(letter))}</ServerMessage>
+              <ServerMessage>{deadLetter.reason || strings.one(nameOf(deadLetter))}</ServerMessage>
             )}
           </LinkAnchor>
-          {letter.replay_of && (
+          {deadLetter.replay_of && (
             <Badge variant="outline" color="red" size="sm" tt="none" leftSection={<span aria-hidden>↻</span>}>
               {strings.again}
             </Badge>
@@ -135,7 +144,7 @@ function columns(
         </Group>
       ),
     },
-    ...(ofOne ? [] : place),
+    ...(ofOne ? [] : originColumns),
     {
       key: "payload",
       label: strings.payload,
@@ -145,8 +154,13 @@ function columns(
         </Text>
       ),
     },
-    { key: "age", label: strings.age, cell: (letter) => <Ago ms={failingSinceMs(letter)} /> },
-    { key: "attempts", label: strings.attempts, end: true, cell: (letter) => count(attemptsOf(letter)) },
+    { key: "age", label: strings.age, cell: (deadLetter) => <Ago ms={failingSinceMs(deadLetter)} /> },
+    {
+      key: "attempts",
+      label: strings.attempts,
+      end: true,
+      cell: (deadLetter) => count(attemptsOf(deadLetter)),
+    },
     ...(withState ? [state] : []),
     { key: "name", label: strings.name, cell: nameOf },
   ];

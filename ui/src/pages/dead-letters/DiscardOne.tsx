@@ -7,11 +7,11 @@ import { deadLetters as strings } from "../../text/deadLetters";
 
 /** Discards one dead letter after confirmation. */
 export function DiscardOne({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
-  const [asked, setAsked] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const client = useQueryClient();
   const discard = useMutation({
     mutationFn: () => discardLetter(workflow, letter),
-    onSuccess: () => setAsked(false),
+    onSuccess: () => setConfirming(false),
     onSettled: () => client.invalidateQueries({ queryKey: ["dead-letters"] }),
   });
   return (
@@ -22,12 +22,12 @@ export function DiscardOne({ workflow, letter }: { workflow: string; letter: Dea
         variant="light"
         onClick={() => {
           discard.reset();
-          setAsked(true);
+          setConfirming(true);
         }}
       >
         {strings.act.discard}
       </ActionButton>
-      {asked && (
+      {isConfirming && (
         <Confirm
           danger
           title={strings.ask.discard(strings.chosen(1), workflow)}
@@ -35,7 +35,7 @@ export function DiscardOne({ workflow, letter }: { workflow: string; letter: Dea
           pending={discard.isPending}
           error={discard.error}
           onConfirm={() => discard.mutate()}
-          onClose={() => setAsked(false)}
+          onClose={() => setConfirming(false)}
         >
           {strings.discardEffect}
         </Confirm>

@@ -7,19 +7,19 @@ import { deadLetters as strings } from "../../text/deadLetters";
 /** The result of a dry run. */
 export function DryRun({ action, jobs }: { action: Action; jobs: readonly Job[] }) {
   const nameOf = useNameOf();
-  const asked = useQueries({ queries: jobs.map((job) => jobQuery(job.id)) });
-  const said = jobs.map((job, at) => asked[at]?.data ?? job);
-  const sum = (of: "matched" | "skipped") => said.reduce((all, job) => all + job[of], 0);
+  const queries = useQueries({ queries: jobs.map((job) => jobQuery(job.id)) });
+  const latestJobs = jobs.map((job, index) => queries[index]?.data ?? job);
+  const sum = (field: "matched" | "skipped") => latestJobs.reduce((all, job) => all + job[field], 0);
   const sinks = new Map<string, number>();
-  for (const { sink, count } of said.flatMap((job) => job.sinks))
+  for (const { sink, count } of latestJobs.flatMap((job) => job.sinks))
     sinks.set(sink, (sinks.get(sink) ?? 0) + count);
-  const bad = said.find((job) => job.state === "failed" || job.state === "interrupted");
-  const runs = said.some((job) => job.state === "running");
+  const failedJob = latestJobs.find((job) => job.state === "failed" || job.state === "interrupted");
+  const isRunning = latestJobs.some((job) => job.state === "running");
   return (
-    <Alert color={bad ? "red" : "blue"} role="status" p="xs" data-testid="dry-run">
-      {bad
-        ? strings.dryFailed(bad.message ?? "")
-        : runs
+    <Alert color={failedJob ? "red" : "blue"} role="status" p="xs" data-testid="dry-run">
+      {failedJob
+        ? strings.dryFailed(failedJob.message ?? "")
+        : isRunning
           ? strings.dryRuns
           : strings.dryDone(
               action,

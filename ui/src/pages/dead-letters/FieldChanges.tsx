@@ -31,8 +31,8 @@ export function FieldChanges({ fields, changes, onChange }: Props) {
     onChange(rest.length < changes.length ? rest : [...changes, unchanged(field, was)]);
   };
   const isChosen = (path: string) => changes.some(({ field }) => field === path);
-  const set = (field: string, told: Partial<FieldEdit>) =>
-    onChange(changes.map((each) => (each.field === field ? { ...each, ...told } : each)));
+  const set = (field: string, patch: Partial<FieldEdit>) =>
+    onChange(changes.map((each) => (each.field === field ? { ...each, ...patch } : each)));
   return (
     <Stack gap={6} component="section" aria-label={text.fields}>
       <Text size="sm" fw={500}>

@@ -50,13 +50,13 @@ export function FilterBar({ causes, filter, total, go }: Props) {
     <Group gap="sm" align="flex-end" role="search" aria-label={strings.filter}>
       {NAMES.map((name) => {
         const chosen = filter[name] ?? null;
-        const known = [...choices[name], ...(chosen === null ? [] : [chosen])].filter(Boolean);
+        const options = [...choices[name], ...(chosen === null ? [] : [chosen])].filter(Boolean);
         return (
           <Select
             key={name}
             label={strings.by[name]}
             placeholder={strings.any}
-            data={[...new Set(known)].sort().map((each) => ({
+            data={[...new Set(options)].sort().map((each) => ({
               value: each,
               label: name === "origin" && sinks.has(each) ? nameOf("sink", each) : each,
             }))}

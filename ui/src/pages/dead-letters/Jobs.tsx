@@ -70,7 +70,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
   });
   const { action, state, matched } = job;
   const done = processedCount(job);
-  const runs = state === "running";
+  const isRunning = state === "running";
   const { data: again = 0 } = useQuery(failedAgainQuery(job));
   // A completed job is not a success if its messages failed again.
   const { shape, color } = again > 0 && state === "done" ? FAILED_AGAIN : LOOKS[state];
@@ -92,7 +92,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
               </Text>
             )}
           </div>
-          {runs ? (
+          {isRunning ? (
             <ActionButton
               operation="cancelJob"
               size="xs"
@@ -109,7 +109,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
             </ActionIcon>
           )}
         </Group>
-        {runs && (
+        {isRunning && (
           <Progress
             value={matched === 0 ? 0 : (done / matched) * 100}
             aria-label={strings.job.progress(done, matched)}

@@ -28,10 +28,12 @@ interface Props {
 
 /** A transform for a bulk replay, defined by field edits or a program, with a preview. */
 export function ReplayTransform({ workflow, filter, picked, program, onChange }: Props) {
-  const { data: letters = [], error } = useQuery(examplesQuery(useQueryClient(), workflow, filter, picked));
+  const { data: deadLetters = [], error } = useQuery(
+    examplesQuery(useQueryClient(), workflow, filter, picked),
+  );
   const [calm] = useDebouncedValue(program, DEBOUNCE_MS);
-  const preview = useQuery(correctedQuery(letters, calm));
-  const payload = letters[0]?.content?.payload;
+  const preview = useQuery(correctedQuery(deadLetters, calm));
+  const payload = deadLetters[0]?.content?.payload;
   const fields = useMemo(() => fieldsOf(payload ?? "") ?? new Map<string, string>(), [payload]);
   // The handwritten program runs before the one generated from field edits.
   const [typed, setTyped] = useState("");

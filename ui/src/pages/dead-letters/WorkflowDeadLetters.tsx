@@ -36,7 +36,7 @@ export function WorkflowDeadLetters({
     enabled: filter.closed === true,
   });
   const openTotal = (filter.closed === true ? open : list).data?.total;
-  const away = causes.data ? unresponsiveNodes(causes.data) : [];
+  const unresponsive = causes.data ? unresponsiveNodes(causes.data) : [];
   const all = causes.data?.groups ?? [];
   const chosen = all.filter((cause) => isOf(cause, filter));
   const shown = chosen.length > 0 ? chosen : all;
@@ -45,7 +45,7 @@ export function WorkflowDeadLetters({
   const isNarrow = Object.keys(filter).length > 0;
   return (
     <Stack gap="md">
-      <UnresponsiveNodes nodes={away} />
+      <UnresponsiveNodes nodes={unresponsive} />
       {causes.error && <ErrorAlert error={causes.error} retry={() => void causes.refetch()} />}
       {all.length > 0 && (
         <Stack gap="xs">
@@ -61,7 +61,7 @@ export function WorkflowDeadLetters({
         </Stack>
       )}
       {causes.data?.total === 0 && !isNarrow ? (
-        <NoDeadLetters known={away.length === 0} />
+        <NoDeadLetters known={unresponsive.length === 0} />
       ) : (
         <>
           <FilterBar causes={causes.data} filter={filter} total={list.data?.total} go={go} />

@@ -11,8 +11,8 @@ const OFFERED = 50;
 
 /** Filters the page by workflow, including workflows without dead letters. */
 export function WorkflowSelect({ chosen, go }: { chosen: string | undefined; go: Go }) {
-  const [wanted, setWanted] = useState("");
-  const [debounced] = useDebouncedValue(wanted.trim(), 200);
+  const [searchText, setSearchText] = useState("");
+  const [debounced] = useDebouncedValue(searchText.trim(), 200);
   const search = debounced === "" || debounced === chosen ? {} : { search: debounced };
   const { data: list } = useQuery(workflowsQuery({ limit: OFFERED, ...search }));
   const ids = new Set(list?.data.map((workflow) => workflow.id));
@@ -27,7 +27,7 @@ export function WorkflowSelect({ chosen, go }: { chosen: string | undefined; go:
       clearable
       clearButtonProps={{ "aria-label": strings.allWorkflows }}
       nothingFoundMessage={strings.noMatch}
-      onSearchChange={setWanted}
+      onSearchChange={setSearchText}
       onChange={(workflow) => go(() => (workflow === null ? {} : { workflow }))}
     />
   );

@@ -38,18 +38,18 @@ export const examplesQuery = (
 };
 
 /** Runs a program on some dead letters for the preview. */
-export const correctedQuery = (letters: readonly DeadLetter[], program: string) =>
+export const correctedQuery = (deadLetters: readonly DeadLetter[], program: string) =>
   queryOptions({
-    queryKey: ["corrected", letters.map(({ node, seq }) => `${node}/${seq}`), program],
-    enabled: program !== "" && letters.length > 0,
+    queryKey: ["corrected", deadLetters.map(({ node, seq }) => `${node}/${seq}`), program],
+    enabled: program !== "" && deadLetters.length > 0,
     placeholderData: (before) => before,
-    queryFn: () => Promise.all(letters.map((letter) => corrected(letter, program))),
+    queryFn: () => Promise.all(deadLetters.map((deadLetter) => corrected(deadLetter, program))),
   });
 
 /** Runs the program on one dead letter by tracing it through a single-step graph. */
-async function corrected(letter: DeadLetter, vrl: string): Promise<Corrected> {
-  const view = viewOf(letter);
-  if (!view) return { letter, before: "", error: text.nothing };
+async function corrected(deadLetter: DeadLetter, vrl: string): Promise<Corrected> {
+  const view = viewOf(deadLetter);
+  if (!view) return { letter: deadLetter, before: "", error: text.nothing };
   const before = indented(view.payload);
   const workflow = {
     nodes: [
@@ -66,6 +66,6 @@ async function corrected(letter: DeadLetter, vrl: string): Promise<Corrected> {
   const { steps } = await data(api.POST("/api/workflows/trace", { params: csrfHeader, body }));
   const step = steps.find((each) => each.node === "correct");
   const [output] = step?.outputs ?? [];
-  if (!output) return { letter, before, error: step?.error?.message ?? text.dropped };
-  return { letter, before, after: indented(output.message.payload) };
+  if (!output) return { letter: deadLetter, before, error: step?.error?.message ?? text.dropped };
+  return { letter: deadLetter, before, after: indented(output.message.payload) };
 }

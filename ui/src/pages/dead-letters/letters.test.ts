@@ -61,7 +61,7 @@ test("a cause maps to a filter and is recognized from the URL", () => {
 
 test("pages across nodes have no duplicates or gaps", () => {
   const stored = [1, 2, 3, 4].map((seq) => letter("a", seq)).concat([2, 900].map((seq) => letter("b", seq)));
-  const ask = (from: number, limit: number) => ({
+  const fetchPage = (from: number, limit: number) => ({
     total: stored.length,
     nodes: ["a", "b"].map((node) => ({ node, answered: true })),
     data: ["a", "b"].flatMap((node) =>
@@ -71,7 +71,7 @@ test("pages across nodes have no duplicates or gaps", () => {
   const seen: string[] = [];
   let from: number | undefined = 0;
   while (from !== undefined) {
-    const { rows, next } = mergePage(ask(from, 2), 2);
+    const { rows, next } = mergePage(fetchPage(from, 2), 2);
     seen.push(...rows.map((row) => row.message_id));
     from = next;
   }

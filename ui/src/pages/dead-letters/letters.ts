@@ -28,17 +28,17 @@ export interface MergedPage {
  */
 export function mergePage(page: DeadLetterPage, limit: number): MergedPage {
   const ends = page.nodes
-    .map(({ node }) => page.data.filter((letter) => letter.node === node))
-    .filter((letters) => letters.length >= limit)
-    .map((letters) => Math.max(...letters.map((letter) => letter.seq)) + 1);
+    .map(({ node }) => page.data.filter((deadLetter) => deadLetter.node === node))
+    .filter((deadLetters) => deadLetters.length >= limit)
+    .map((deadLetters) => Math.max(...deadLetters.map((deadLetter) => deadLetter.seq)) + 1);
   if (ends.length === 0) return { rows: page.data, next: undefined };
   const next = Math.min(...ends);
-  return { rows: page.data.filter((letter) => letter.seq < next), next };
+  return { rows: page.data.filter((deadLetter) => deadLetter.seq < next), next };
 }
 
 /** A dead letter's ID: its node and sequence number. */
-export function nameOf(letter: { node: string; seq: number }): string {
-  return `${letter.node}/${letter.seq}`;
+export function nameOf(deadLetter: { node: string; seq: number }): string {
+  return `${deadLetter.node}/${deadLetter.seq}`;
 }
 
 /** The nodes that did not respond. */

@@ -30,7 +30,7 @@ test("indentation only adds whitespace between tokens", () => {
 });
 
 test("D14: a large message is split into 64 KiB chunks that add up to the whole", () => {
-  const lines = Array.from({ length: 20_000 }, (_, at) => `line ${at}`).join("\n");
+  const lines = Array.from({ length: 20_000 }, (_, index) => `line ${index}`).join("\n");
   for (const text of [lines, "😀".repeat(100_000), `a${"😀".repeat(100_000)}`]) {
     let seen = "";
     while (seen.length < text.length) {

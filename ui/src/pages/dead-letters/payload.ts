@@ -4,8 +4,8 @@ export const SHOWN_MAX = 64 * 1024;
 const SPACE = /\s/;
 
 /** Returns the offset after the string that starts at `at`. */
-function afterString(json: string, at: number): number {
-  let end = at + 1;
+function afterString(json: string, offset: number): number {
+  let end = offset + 1;
   while (end < json.length && json[end] !== '"') end += json[end] === "\\" ? 2 : 1;
   return Math.min(end + 1, json.length);
 }
@@ -14,23 +14,23 @@ function afterString(json: string, at: number): number {
 export function indented(json: string): string {
   const out: string[] = [];
   let depth = 0;
-  let at = 0;
+  let offset = 0;
   const line = () => `\n${"  ".repeat(depth)}`;
-  while (at < json.length) {
-    const char = json.charAt(at);
+  while (offset < json.length) {
+    const char = json.charAt(offset);
     if (char === '"') {
-      const end = afterString(json, at);
-      out.push(json.slice(at, end));
-      at = end;
+      const end = afterString(json, offset);
+      out.push(json.slice(offset, end));
+      offset = end;
       continue;
     }
-    at += 1;
+    offset += 1;
     if (SPACE.test(char)) continue;
     if (char === "{" || char === "[") {
       const closing = char === "{" ? "}" : "]";
-      if (json[at] === closing) {
+      if (json[offset] === closing) {
         out.push(char, closing);
-        at += 1;
+        offset += 1;
       } else {
         depth += 1;
         out.push(char, line());
@@ -85,8 +85,8 @@ export interface TextChunk {
   readonly after: string;
 }
 
-const isHalf = (text: string, at: number) => {
-  const code = text.charCodeAt(at);
+const isHalf = (text: string, offset: number) => {
+  const code = text.charCodeAt(offset);
   return code >= 0xdc00 && code < 0xe000;
 };
 

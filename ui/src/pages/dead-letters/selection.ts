@@ -26,9 +26,9 @@ export function selections(picked: SelectedIds, filter: LetterFilter): Selection
   }
   return [...byNode].flatMap(([node, seqs]) => {
     seqs.sort((a, b) => a - b);
-    return Array.from({ length: Math.ceil(seqs.length / SEQS_MAX) }, (_, at) => ({
+    return Array.from({ length: Math.ceil(seqs.length / SEQS_MAX) }, (_, index) => ({
       node,
-      seqs: seqs.slice(at * SEQS_MAX, (at + 1) * SEQS_MAX),
+      seqs: seqs.slice(index * SEQS_MAX, (index + 1) * SEQS_MAX),
       all: false,
     }));
   });

@@ -43,14 +43,17 @@ export function ConnectionSettings({
   const { data: connectors = [] } = useQuery(connectorsQuery);
   const { data: all } = useQuery(connectionsQuery(side, { page: 1, limit: 200 }));
   const kinds = connectors.filter((each) => each.direction === node.type);
-  const making = kinds.find((each) => each.type === type);
+  const newConnector = kinds.find((each) => each.type === type);
   const loaded = useQuery({
     ...connectionQuery(side, node.ref_id ?? ""),
-    enabled: Boolean(node.ref_id) && !making,
+    enabled: Boolean(node.ref_id) && !newConnector,
   });
-  const there = all?.data.map((each) => ({ value: each.id, label: labelOf(documentOf(each)) })) ?? [];
-  const isListed = !node.ref_id || there.some(({ value }) => value === node.ref_id);
-  const known = isListed ? there : [{ value: node.ref_id ?? "", label: node.ref_id ?? "" }, ...there];
+  const existingOptions =
+    all?.data.map((each) => ({ value: each.id, label: labelOf(documentOf(each)) })) ?? [];
+  const isListed = !node.ref_id || existingOptions.some(({ value }) => value === node.ref_id);
+  const options = isListed
+    ? existingOptions
+    : [{ value: node.ref_id ?? "", label: node.ref_id ?? "" }, ...existingOptions];
   return (
     <Stack gap="sm">
       <Select
@@ -58,9 +61,9 @@ export function ConnectionSettings({
         placeholder={text.choose}
         searchable
         disabled={readOnly}
-        value={making ? `${NEW}${making.type}` : node.ref_id || null}
+        value={newConnector ? `${NEW}${newConnector.type}` : node.ref_id || null}
         data={[
-          { group: text.saved, items: known },
+          { group: text.saved, items: options },
           {
             group: text.new,
             items: kinds.map((each) => ({ value: `${NEW}${each.type}`, label: text.make(each.title) })),
@@ -72,16 +75,16 @@ export function ConnectionSettings({
           else onChoose(value);
         }}
       />
-      {making && can(side === "sources" ? "createSource" : "createSink") && (
+      {newConnector && can(side === "sources" ? "createSource" : "createSink") && (
         <NewConnection
-          key={making.type}
+          key={newConnector.type}
           side={side}
-          connector={making}
+          connector={newConnector}
           onOther={() => onMake(undefined)}
           onMade={onChoose}
         />
       )}
-      {!making && node.ref_id && (
+      {!newConnector && node.ref_id && (
         <div>
           <Button size="compact-sm" variant="subtle" aria-expanded={isOpen} onClick={toggle}>
             {text.settings(loaded.data ? namesOf(loaded.data.document).title : node.ref_id)}

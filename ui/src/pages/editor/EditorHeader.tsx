@@ -70,7 +70,7 @@ export function EditorHeader({
 function DraftStatus({ session, isDirty }: { session: EditSession; isDirty: boolean }) {
   const { atMs, failed } = session.kept();
   const now = useNow();
-  const said = failed
+  const statusText = failed
     ? text.failed
     : isDirty
       ? text.saving
@@ -79,7 +79,7 @@ function DraftStatus({ session, isDirty }: { session: EditSession; isDirty: bool
         : `${text.saved} ${ago(atMs, Math.max(now, atMs))}`;
   return (
     <Text size="sm" {...(failed ? { fw: 600, c: "red" } : {})} role="status" data-testid="draft">
-      {said}
+      {statusText}
     </Text>
   );
 }
@@ -90,16 +90,16 @@ function LiveVersion({ loaded }: { loaded: LoadedWorkflow }) {
   const [summarized] = useSummarized([view]);
   const zone = useZone((state) => state.zone);
   const status = view.active ? (summarized?.metrics?.status ?? view.status) : undefined;
-  const runs = status?.version;
+  const liveVersion = status?.version;
   const since = status?.since_ms;
   return (
     <>
       <Text size="sm" data-testid="live">
-        {runs == null ? (
+        {liveVersion == null ? (
           text.notLive(view.version)
         ) : (
           <>
-            {text.live(runs)} {since == null ? "–" : clock(since, zone)}
+            {text.live(liveVersion)} {since == null ? "–" : clock(since, zone)}
           </>
         )}
       </Text>
@@ -125,9 +125,9 @@ function OtherDrafts({ id }: { id: string }) {
 
 /** Warns that a newer version was published after this draft was started. */
 export function NewerVersionNotice({ session, loaded }: { session: EditSession; loaded: LoadedWorkflow }) {
-  const { base: began } = session.kept();
+  const { base: baseVersion } = session.kept();
   const { data: versions } = useQuery(versionsQuery(loaded.view.id, loaded.view.version));
-  if (began.text === loaded.text) return null;
+  if (baseVersion.text === loaded.text) return null;
   const author = versions?.data.find((each) => each.version === loaded.view.version)?.author ?? "";
   return (
     <Alert color="yellow" p="xs" radius={0} data-testid="newer">

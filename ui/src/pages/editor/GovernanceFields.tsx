@@ -22,8 +22,8 @@ export function GovernanceFields({
   readOnly: boolean;
   onChange: (next: Governance) => void;
 }) {
-  const said = governanceOf(document);
-  const change = (part: Partial<Governance>) => onChange({ ...said, ...part });
+  const governance = governanceOf(document);
+  const change = (part: Partial<Governance>) => onChange({ ...governance, ...part });
   const input = (pointer: string) => {
     const own = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
     const error =
@@ -41,7 +41,7 @@ export function GovernanceFields({
         <NativeSelect
           {...input("/schema_type")}
           label={text.type}
-          value={said.type}
+          value={governance.type}
           onChange={(event) => change({ type: event.currentTarget.value, schema: "", version: "" })}
           data={[
             { value: "", label: text.unset },
@@ -49,8 +49,10 @@ export function GovernanceFields({
             { value: "registry", label: text.kept },
           ]}
         />
-        {said.type === "registry" && <Registered said={said} input={input("/schema")} onChange={change} />}
-        {said.type !== "" && said.type !== "registry" && (
+        {governance.type === "registry" && (
+          <Registered said={governance} input={input("/schema")} onChange={change} />
+        )}
+        {governance.type !== "" && governance.type !== "registry" && (
           <Textarea
             {...input("/schema")}
             label={text.definition}
@@ -60,25 +62,25 @@ export function GovernanceFields({
             maxRows={20}
             spellCheck={false}
             styles={{ input: { fontFamily: "var(--mantine-font-family-monospace)" } }}
-            value={said.schema}
+            value={governance.schema}
             onChange={(event) => change({ schema: event.currentTarget.value })}
           />
         )}
-        {said.type === "protobuf" && (
+        {governance.type === "protobuf" && (
           <TextInput
             {...input("/schema_message")}
             label={text.message}
             description={text.messageHint}
             autoComplete="off"
-            value={said.message}
+            value={governance.message}
             onChange={(event) => change({ message: event.currentTarget.value })}
           />
         )}
-        {said.type !== "" && (
+        {governance.type !== "" && (
           <NativeSelect
             {...input("/schema_drift")}
             label={text.drift}
-            value={said.drift || "dead_letter"}
+            value={governance.drift || "dead_letter"}
             onChange={(event) => change({ drift: event.currentTarget.value })}
             data={(["dead_letter", "halt", "accept"] as const).map((value) => ({
               value,
@@ -103,7 +105,10 @@ function Registered({
   const { data: schemas } = useQuery(schemasQuery(OFFERED));
   const names = schemas?.data.map(({ id }) => id) ?? [];
   const chosen = schemas?.data.find(({ id }) => id === said.schema);
-  const versions = Array.from({ length: chosen?.version ?? 0 }, (_, at) => `${(chosen?.version ?? 0) - at}`);
+  const versions = Array.from(
+    { length: chosen?.version ?? 0 },
+    (_, index) => `${(chosen?.version ?? 0) - index}`,
+  );
   return (
     <>
       <NativeSelect

@@ -17,7 +17,15 @@ const text = workflowText.graph;
 const strings = editorText.tool;
 
 /** A button large enough for touch. */
-function Add({ label, onAdd, children }: { label: string; onAdd: (at: DOMRect) => void; children: string }) {
+function Add({
+  label,
+  onAdd,
+  children,
+}: {
+  label: string;
+  onAdd: (anchor: DOMRect) => void;
+  children: string;
+}) {
   return (
     <Button
       variant="default"
@@ -87,7 +95,7 @@ export function GraphList({
             <Add
               key={branch ?? ""}
               label={canvasText.addAfter(node.id, branch)}
-              onAdd={(at) => onAdd({ from: node.id, branch }, at)}
+              onAdd={(anchor) => onAdd({ from: node.id, branch }, anchor)}
             >
               {branch ?? strings.add}
             </Add>
@@ -100,7 +108,7 @@ export function GraphList({
       label: strings.add,
       quiet: true,
       cell: ({ id, source_id, target_id }) => (
-        <Add label={canvasText.insert(source_id, target_id)} onAdd={(at) => onAdd({ edge: id }, at)}>
+        <Add label={canvasText.insert(source_id, target_id)} onAdd={(anchor) => onAdd({ edge: id }, anchor)}>
           {strings.add}
         </Add>
       ),

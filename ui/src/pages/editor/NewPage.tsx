@@ -22,10 +22,10 @@ function Begin() {
   const workflows = useQuery({ ...workflowsQuery({ search: name, limit: 200 }), staleTime: 0 });
   return (
     <Loaded query={drafts}>
-      {(mine) => (
+      {(ownDrafts) => (
         <Loaded query={workflows}>
           {({ data }) => {
-            const taken = [...mine.map((each) => each.workflow), ...data.map((each) => each.id)];
+            const taken = [...ownDrafts.map((each) => each.workflow), ...data.map((each) => each.id)];
             return <Navigate to="/workflows/$id/edit" params={{ id: freeId(taken, name) }} replace />;
           }}
         </Loaded>

@@ -38,12 +38,13 @@ export function NodeSettings({
     pointer: fieldOf(problem.pointer),
   }));
   const form = { root: schema ?? {}, problems: found, readOnly, fields };
-  const at = childPointer(pointer, "config");
+  const configPointer = childPointer(pointer, "config");
   const config = {
     label: node.id,
-    pointer: at,
+    pointer: configPointer,
     value: configOf(node),
-    onChange: (next: Json | undefined) => actions.configure(node.id, isObject(next) ? next : {}, at),
+    onChange: (next: Json | undefined) =>
+      actions.configure(node.id, isObject(next) ? next : {}, configPointer),
   };
   return (
     <FormContext value={form}>
@@ -72,11 +73,11 @@ export function NodeName({
   onRename: (to: string) => void;
 }) {
   const [typed, setTyped] = useState(id);
-  const wanted = typed.trim();
-  const isTaken = wanted !== id && graph.nodes.some((node) => node.id === wanted);
+  const newId = typed.trim();
+  const isTaken = newId !== id && graph.nodes.some((node) => node.id === newId);
   const take = () => {
-    if (wanted === "" || wanted === id || isTaken) setTyped(id);
-    else onRename(wanted);
+    if (newId === "" || newId === id || isTaken) setTyped(id);
+    else onRename(newId);
   };
   return (
     <TextInput

@@ -30,7 +30,7 @@ interface Props {
 
 /** A searchable list of the items valid at a position. Enter selects the first. */
 export function Picker({ at, title, hint, onClose, ...choices }: Props) {
-  const place = useRef<HTMLDivElement>(null);
+  const containerRef = useRef<HTMLDivElement>(null);
   // Clicking a step selects it as the target. Clicking anywhere else cancels.
   useWindowEvent("pointerdown", ({ target }) => {
     const inside = target instanceof Element && target.closest(".picker, .react-flow__node");
@@ -47,7 +47,7 @@ export function Picker({ at, title, hint, onClose, ...choices }: Props) {
     >
       <Popover.Target>
         <div
-          ref={place}
+          ref={containerRef}
           style={{
             position: "fixed",
             left: at.x,
@@ -89,7 +89,9 @@ export function Choices({
   const shown = searchKinds(kinds, typed);
   // While searching, order the groups by best match.
   const groups = typed.trim() === "" ? GROUPS : [...new Set(shown.map((kind) => kind.group))];
-  const there = targets.filter(({ id, line }) => `${id} ${line}`.toLowerCase().includes(typed.toLowerCase()));
+  const matchingTargets = targets.filter(({ id, line }) =>
+    `${id} ${line}`.toLowerCase().includes(typed.toLowerCase()),
+  );
   useEffect(() => {
     input.current?.focus({ preventScroll: true });
   }, []);
@@ -131,14 +133,14 @@ export function Choices({
             </Combobox.Group>
           );
         })}
-        {there.length > 0 && (
+        {matchingTargets.length > 0 && (
           <Combobox.Group label={kindText.groups.connect}>
-            {there.map(({ id, type, line }) => (
+            {matchingTargets.map(({ id, type, line }) => (
               <Choice key={id} value={`→${id}`} icon={type} title={id} sentence={line} />
             ))}
           </Combobox.Group>
         )}
-        {shown.length + there.length === 0 && <Combobox.Empty>{text.nothing}</Combobox.Empty>}
+        {shown.length + matchingTargets.length === 0 && <Combobox.Empty>{text.nothing}</Combobox.Empty>}
       </Combobox.Options>
     </Combobox>
   );

@@ -77,7 +77,7 @@ function Outcome({ done: { outcome, outputs, error } }: { done: StepResult }) {
       </Alert>
     );
   }
-  const said =
+  const outcomeText =
     outcome === "dropped"
       ? text.dropped
       : outcome === "delivered"
@@ -85,7 +85,7 @@ function Outcome({ done: { outcome, outputs, error } }: { done: StepResult }) {
         : out?.branch
           ? text.branch(out.branch, out.edge != null)
           : undefined;
-  return said === undefined ? null : <Text size="sm">{said}</Text>;
+  return outcomeText === undefined ? null : <Text size="sm">{outcomeText}</Text>;
 }
 
 function Fields({ before, after }: { before: string; after: string | undefined }) {

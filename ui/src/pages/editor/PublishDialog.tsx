@@ -49,18 +49,18 @@ export function PublishDialog({
   onClose: () => void;
 }) {
   const client = useQueryClient();
-  const { base: began } = session.kept();
+  const { base: baseVersion } = session.kept();
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
   const [note, setNote] = useState("");
   const save = useMutation({
-    mutationFn: (wanted: PublishOptions) => publish(session, loaded, wanted),
-    onSuccess: async (made) => {
-      const { view } = made.loaded;
-      client.setQueryData(["workflow", view.id], made.loaded);
+    mutationFn: (options: PublishOptions) => publish(session, loaded, options),
+    onSuccess: async (result) => {
+      const { view } = result.loaded;
+      client.setQueryData(["workflow", view.id], result.loaded);
       if (view.id !== session.id) await deleteDraft(session.id);
       notifications.show({ message: text.done(view.version) });
       // If the start failed, stay open to show the error.
-      if (made.notStarted === undefined) onDone(made);
+      if (result.notStarted === undefined) onDone(result);
       for (const key of ["workflow", "workflows", "drafts", "sources", "sinks"]) {
         await client.invalidateQueries({ queryKey: [key] });
       }
@@ -71,10 +71,10 @@ export function PublishDialog({
   const published = save.data;
   const close = () => (published ? onDone(published) : onClose());
   const problem = save.error ? asProblem(save.error) : undefined;
-  const theirs = loaded && loaded.text !== began.text ? loaded : undefined;
+  const theirs = loaded && loaded.text !== baseVersion.text ? loaded : undefined;
   const joined = useMemo(
-    () => theirs && mergeDocuments(documentOf(began.text), documentOf(mine), theirs.document),
-    [began.text, mine, theirs],
+    () => theirs && mergeDocuments(documentOf(baseVersion.text), documentOf(mine), theirs.document),
+    [baseVersion.text, mine, theirs],
   );
   /** Rebases the draft on the newer published version. */
   const putOn = ({ view, text: present }: LoadedWorkflow) => {
@@ -112,7 +112,12 @@ export function PublishDialog({
                 go(false);
               }}
             >
-              <ThreeWayDiff base={began.text} mine={mine} theirs={theirs.text} clashes={joined.clashes} />
+              <ThreeWayDiff
+                base={baseVersion.text}
+                mine={mine}
+                theirs={theirs.text}
+                clashes={joined.clashes}
+              />
             </Conflict>
           ) : (
             <Changes loaded={loaded} mine={mine} changes={changes} />

@@ -62,10 +62,10 @@ export function SidePanel(props: Props) {
   const { workbench, shown } = props;
   const { search } = workbench;
   const { graph } = shown;
-  const at = graph.nodes.findIndex((node) => node.id === search.node);
-  const node = graph.nodes[at];
+  const index = graph.nodes.findIndex((node) => node.id === search.node);
+  const node = graph.nodes[index];
   const edge = graph.edges.find((each) => each.id === search.edge);
-  if (node) return <NodeSide key={`${node.id} ${workbench.round}`} {...props} node={node} at={at} />;
+  if (node) return <NodeSide key={`${node.id} ${workbench.round}`} {...props} node={node} at={index} />;
   if (edge) return <EdgeSide key={edge.id} {...props} edge={edge} />;
   return search.settings ? <WorkflowSide key={workbench.round} {...props} /> : null;
 }
@@ -81,20 +81,20 @@ function entering(loaded: LoadedWorkflow | undefined) {
 
 /** Focuses the requested field, or the first one. */
 function useRequestedFocus({ wanted, setWanted }: WorkbenchState, id: string) {
-  const place = useRef<HTMLDivElement>(null);
+  const containerRef = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (wanted === undefined) return;
     if (wanted === id) {
       // For a new source or sink, focus its configuration instead of the selector.
       const first = ['[id^="/config/"]', "input, select, textarea"].map((each) =>
-        place.current?.querySelector<HTMLElement>(each),
+        containerRef.current?.querySelector<HTMLElement>(each),
       );
       first.find((each) => each)?.focus();
     } else if (wanted.startsWith("/")) focusField(fieldOf(wanted));
     else return;
     setWanted(undefined);
   }, [wanted, setWanted, id]);
-  return place;
+  return containerRef;
 }
 
 function NodeSide({
@@ -110,7 +110,7 @@ function NodeSide({
   const { id } = node;
   const { graph, document } = shown;
   const { actions } = workbench;
-  const place = useRequestedFocus(workbench, id);
+  const containerRef = useRequestedFocus(workbench, id);
   const [sample, setSample] = useSample(session.id);
   const { data: traced, error } = useTrace(document, sample, !readOnly);
   const pointer = `/nodes/${at}`;
@@ -137,7 +137,7 @@ function NodeSide({
       onRemove={readOnly ? undefined : () => workbench.remove({ node: id })}
       onClose={workbench.close}
     >
-      <Stack gap="md" ref={place}>
+      <Stack gap="md" ref={containerRef}>
         {isEnd(node) ? (
           <IncomingMessageContext value={coming}>
             <ConnectionSettings
@@ -196,7 +196,7 @@ function NodeSide({
 }
 
 function EdgeSide({ workbench, shown, readOnly, edge }: Props & { edge: GraphEdge }) {
-  const promised = shown.guarantees.get(edge.id);
+  const guarantee = shown.guarantees.get(edge.id);
   return (
     <Inspector
       title={
@@ -209,12 +209,12 @@ function EdgeSide({ workbench, shown, readOnly, edge }: Props & { edge: GraphEdg
     >
       <Stack gap="sm">
         <Title order={3} fz="sm">
-          {text.edge.promise}: {promised?.short}
+          {text.edge.promise}: {guarantee?.short}
         </Title>
-        <Text size="sm">{promised?.long}</Text>
-        {promised?.refused !== undefined && (
+        <Text size="sm">{guarantee?.long}</Text>
+        {guarantee?.refused !== undefined && (
           <Alert color="red" title={text.edge.refused}>
-            {promised.refused}
+            {guarantee.refused}
           </Alert>
         )}
         {!readOnly && (
@@ -231,7 +231,7 @@ function EdgeSide({ workbench, shown, readOnly, edge }: Props & { edge: GraphEdg
 const SINKS = { page: 1, limit: 200 } as const;
 
 function WorkflowSide({ session, workbench, shown, problems, readOnly }: Props) {
-  const place = useRequestedFocus(workbench, "");
+  const containerRef = useRequestedFocus(workbench, "");
   const { data: sinks } = useQuery(connectionsQuery("sinks", SINKS));
   const { nodes } = shown.graph;
   const schema = useMemo(() => {
@@ -249,7 +249,7 @@ function WorkflowSide({ session, workbench, shown, problems, readOnly }: Props) 
       onRemove={undefined}
       onClose={workbench.close}
     >
-      <div ref={place}>
+      <div ref={containerRef}>
         <FormContext value={{ root: schema, problems, readOnly }}>
           <ObjectField
             schema={schema}

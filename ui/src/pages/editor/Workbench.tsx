@@ -56,7 +56,7 @@ export function Workbench({
   const shown = useGraph(session.draft);
   const { document, graph, connectors, guarantees } = shown;
   const [isPublishing, setPublishing] = useState(false);
-  const kept = session.kept();
+  const savedState = session.kept();
   const problems = useFindings(document, canEdit);
   const kinds = useMemo(() => kindsOf(connectors), [connectors]);
   const hasRoom = useMediaQuery("(min-width: 62em)", true, { getInitialValueInEffect: false });
@@ -82,7 +82,7 @@ export function Workbench({
   // The header's draft status may lag behind the canvas, but the document to publish must not.
   const [settled] = useDebouncedValue(document, SETTLING_MS);
   const compared = isPublishing ? document : settled;
-  const mine = useMemo(() => printExact(compared), [compared]);
+  const draftText = useMemo(() => printExact(compared), [compared]);
   const published = useMemo(() => {
     const found = parseExact(loaded?.text ?? "{}");
     return isObject(found) ? found : {};
@@ -90,7 +90,7 @@ export function Workbench({
   const changes = useMemo(() => differences(published, compared), [published, compared]);
 
   const counts = useMemo(() => problemsByNode(graph, problems), [graph, problems]);
-  const said = useOverlayStore(useMemo(() => ({ problems: counts, guarantees }), [counts, guarantees]));
+  const overlay = useOverlayStore(useMemo(() => ({ problems: counts, guarantees }), [counts, guarantees]));
   const edgeTone = useCallback(
     (edge: string) => (guarantees.get(edge)?.refused === undefined ? undefined : "bad"),
     [guarantees],
@@ -107,12 +107,12 @@ export function Workbench({
     </>
   );
   return (
-    <OverlayContext value={said}>
+    <OverlayContext value={overlay}>
       <div className="workbench">
         <EditorHeader
           session={session}
           loaded={loaded}
-          isDirty={canEdit && (compared !== document || mine !== kept.text)}
+          isDirty={canEdit && (compared !== document || draftText !== savedState.text)}
           changes={loaded && changes.length > 0 ? changes.length : undefined}
           onChanges={() => setPublishing(true)}
         >
@@ -193,7 +193,7 @@ export function Workbench({
           <PublishDialog
             session={session}
             loaded={loaded}
-            mine={mine}
+            mine={draftText}
             changes={changes}
             onGo={(pointer) => {
               setPublishing(false);
@@ -203,10 +203,10 @@ export function Workbench({
               endSession(session);
               onReload();
             }}
-            onDone={({ loaded: made }) => {
+            onDone={({ loaded: publishedWorkflow }) => {
               setPublishing(false);
-              if (made.view.id !== session.id) {
-                onNamed(made.view.id);
+              if (publishedWorkflow.view.id !== session.id) {
+                onNamed(publishedWorkflow.view.id);
                 return;
               }
               // The next thing to do is send a test message, so open the source.
@@ -229,10 +229,10 @@ function dropping(kinds: readonly PaletteItem[], { actions, canvas }: WorkbenchS
     },
     onDrop: (event: DragEvent) => {
       const kind = kinds.find((each) => each.key === event.dataTransfer.getData(DRAGGED));
-      const place = canvas.current?.placeAt(event.clientX, event.clientY);
-      if (!kind || !place) return;
+      const position = canvas.current?.placeAt(event.clientX, event.clientY);
+      if (!kind || !position) return;
       event.preventDefault();
-      const { x, y } = place;
+      const { x, y } = position;
       void actions.add(kind, undefined, { x: x - NODE_WIDTH / 2, y: y - NODE_HEIGHT / 2 });
     },
   };

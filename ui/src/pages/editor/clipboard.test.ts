@@ -14,11 +14,11 @@ test("pastes nodes with their notes below the existing content", () => {
   const part = parseFragment(serializeFragment({ graph: graphOf(document), notes: [note] }));
   if (!part) throw new Error("nothing was read");
   expect(sizeOf(part)).toBe("1 step, 1 note");
-  const { document: grown, ids } = pasteInto(document, part);
+  const { document: updated, ids } = pasteInto(document, part);
   expect([...ids]).toEqual(["a-2"]);
-  const [, mine] = notesIn(grown["notes"]);
-  const y = Number(graphOf(grown).nodes[1]?.["y"]);
-  expect(mine).toEqual({ ...note, id: "note-2", y: y - 60 });
+  const [, pastedNote] = notesIn(updated["notes"]);
+  const y = Number(graphOf(updated).nodes[1]?.["y"]);
+  expect(pastedNote).toEqual({ ...note, id: "note-2", y: y - 60 });
 });
 
 test("copies a single note, and rejects content that is not a workflow fragment", () => {

@@ -26,14 +26,14 @@ export function serializeFragment({ graph: { nodes, edges }, notes }: WorkflowFr
 export function pasteInto(document: JsonObject, { graph, notes }: WorkflowFragment) {
   const before = positionedGraphOf(document);
   const lower = moveBelow(graph, before);
-  const grown = paste(before, lower);
+  const updated = paste(before, lower);
   const moved = moveAlong(notes, withPositions(graph), lower);
   // A note pasted on its own is placed next to the original.
   const beside =
     graph.nodes.length > 0 ? moved : notes.map((note) => ({ ...note, x: note.x + 32, y: note.y + 32 }));
   return {
-    document: addNotes(withGraph(document, withPositions(grown.graph)), beside).document,
-    ids: grown.ids,
+    document: addNotes(withGraph(document, withPositions(updated.graph)), beside).document,
+    ids: updated.ids,
   };
 }
 

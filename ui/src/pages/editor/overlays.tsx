@@ -16,9 +16,9 @@ const NOTHING: OverlayState = { problems: new Map(), guarantees: new Map() };
 export const OverlayContext = createContext<StoreApi<OverlayState>>(createStore(() => NOTHING));
 
 /** Mirrors the overlays in a store, so that a node re-renders only when its own overlay changes. */
-export function useOverlayStore(said: OverlayState): StoreApi<OverlayState> {
-  const [store] = useState(() => createStore(() => said));
-  useEffect(() => store.setState(said), [store, said]);
+export function useOverlayStore(overlay: OverlayState): StoreApi<OverlayState> {
+  const [store] = useState(() => createStore(() => overlay));
+  useEffect(() => store.setState(overlay), [store, overlay]);
   return store;
 }
 

@@ -62,11 +62,11 @@ export async function publish(
   if (!present) loaded = await create(session, document, { name, note });
   else if (present.text !== base.text) throw new Problem(412, {});
   else {
-    const mine = printExact(document);
+    const draftText = printExact(document);
     loaded = await saveEdit({
       id: present.view.id,
       base: base.text,
-      text: mine,
+      text: draftText,
       etag: present.etag,
       message: note,
     });

@@ -50,10 +50,10 @@ export function startSession(
   user: string,
   id: string,
   document: JsonObject,
-  kept: Omit<SavedState, "failed">,
+  savedState: Omit<SavedState, "failed">,
 ): EditSession {
   const copy = copyName(user, id);
-  const session = { id, copy, draft: draftOf(document), kept: keptOf({ ...kept, failed: undefined }) };
+  const session = { id, copy, draft: draftOf(document), kept: keptOf({ ...savedState, failed: undefined }) };
   sessions.set(copy, session);
   return session;
 }
@@ -71,9 +71,9 @@ const RETRY_MS = 3_000;
 /** Saves the draft if it has changed. Unsaved changes stay in browser storage. */
 export async function send({ id, draft, kept, copy }: EditSession): Promise<void> {
   const { document } = draft.getState();
-  const { base, text: known } = kept.getState();
+  const { base, text: savedText } = kept.getState();
   const text = printExact(document);
-  if (text === known) return;
+  if (text === savedText) return;
   localStorage.setItem(copy, writeDraft({ base: base.version, document, changedMs: Date.now() }));
   try {
     if (text === base.text) await deleteDraft(id);

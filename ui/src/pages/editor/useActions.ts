@@ -31,15 +31,15 @@ export function useActions(
 
   return {
     refer,
-    add: async (kind: PaletteItem, spot: InsertionPoint | undefined, place?: CanvasPosition) => {
+    add: async (kind: PaletteItem, spot: InsertionPoint | undefined, position?: CanvasPosition) => {
       steps.current += 1;
       const step = `add ${steps.current}`;
       let id = "";
       moving((before) => {
-        const node = { ...kind.node, ...place };
-        const grown = spot && "edge" in spot ? insert(before, spot.edge, node) : add(before, node, spot);
-        ({ id } = grown);
-        return spot && "edge" in spot ? positionInserted(grown.graph, id) : grown.graph;
+        const node = { ...kind.node, ...position };
+        const updated = spot && "edge" in spot ? insert(before, spot.edge, node) : add(before, node, spot);
+        ({ id } = updated);
+        return spot && "edge" in spot ? positionInserted(updated.graph, id) : updated.graph;
       }, step);
       const { connector } = kind;
       const config = connector && workingConfig(connector, workflow);
@@ -47,8 +47,8 @@ export function useActions(
       if (!config) return;
       const side = `${connector.direction}s` as const;
       try {
-        const made = { type: connector.type, config };
-        refer(id, (await createNamed(side, made, `${workflow}-${connector.type}`)).id, step);
+        const connection = { type: connector.type, config };
+        refer(id, (await createNamed(side, connection, `${workflow}-${connector.type}`)).id, step);
         await client.invalidateQueries({ queryKey: [side] });
       } catch {
         // Fall back to the form, which shows the error.

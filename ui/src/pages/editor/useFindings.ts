@@ -45,8 +45,8 @@ export function fieldOf(pointer: string): string {
 export function problemsByNode(graph: Graph, problems: readonly ProblemAt[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { pointer, warning } of problems) {
-    const [list, at] = pointerSegments(pointer);
-    const node = list === "nodes" ? graph.nodes[Number(at)] : undefined;
+    const [list, index] = pointerSegments(pointer);
+    const node = list === "nodes" ? graph.nodes[Number(index)] : undefined;
     if (node && !warning) counts.set(node.id, (counts.get(node.id) ?? 0) + 1);
   }
   return counts;

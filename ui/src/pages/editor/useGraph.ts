@@ -8,7 +8,7 @@ import type { Graph } from "../../editor/graph";
 import { guarantees, type Guarantee } from "../../editor/guarantee";
 import { isObject, member, scalar, type Json, type JsonObject } from "../../format/exact";
 
-const said = (value: Json | undefined) => scalar(value) || undefined;
+const optionalText = (value: Json | undefined) => scalar(value) || undefined;
 
 export interface DraftView {
   readonly document: JsonObject;
@@ -23,15 +23,15 @@ export function useGraph(draft: DraftStore): DraftView {
   const graph = positionedGraphOf(document);
   const { data: connectors = NONE } = useQuery(connectorsQuery);
   const ends = useConnections(graph);
-  const promised = useMemo(() => {
+  const guaranteeInput = useMemo(() => {
     const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
     const require = document["require"];
     return guarantees({
       graph,
-      acknowledge: said(document["acknowledge"]),
-      buffer: said(member(document["buffer"], "type")),
+      acknowledge: optionalText(document["acknowledge"]),
+      buffer: optionalText(member(document["buffer"], "type")),
       require: isObject(require)
-        ? { repeats: said(require["repeats"]), confirms: said(require["confirms"]) }
+        ? { repeats: optionalText(require["repeats"]), confirms: optionalText(require["confirms"]) }
         : undefined,
       connectorOf: (id) => {
         const type = scalar(ends.get(id)?.["type"]);
@@ -39,7 +39,7 @@ export function useGraph(draft: DraftStore): DraftView {
       },
     });
   }, [document, graph, ends, connectors]);
-  return { document, graph, connectors, guarantees: promised };
+  return { document, graph, connectors, guarantees: guaranteeInput };
 }
 
 const NONE: readonly Connector[] = [];

@@ -27,9 +27,9 @@ export function useOpened(id: string): OpenedWorkflow {
   const draft = useQuery({ ...draftQuery(id), enabled: can && !session });
 
   const [copy] = useState(() => localBackupOf(username, id));
-  const kept = copy && copy.changedMs > (draft.data?.changedMs ?? 0) ? copy : draft.data;
+  const latestDraft = copy && copy.changedMs > (draft.data?.changedMs ?? 0) ? copy : draft.data;
   const present = loaded?.view.version;
-  const base = kept ? kept.base : present;
+  const base = latestDraft ? latestDraft.base : present;
   // A draft is compared with its base version, which may no longer be the latest.
   const older = useQuery({
     ...versionQuery(id, base ?? 0),
@@ -39,12 +39,12 @@ export function useOpened(id: string): OpenedWorkflow {
   if (!session && isReady && !draft.error && !older.error) {
     const text =
       base === undefined ? printExact(empty(id)) : ((base === present ? loaded?.text : older.data) ?? "");
-    const document = kept?.document ?? loaded?.document ?? empty(id);
+    const document = latestDraft?.document ?? loaded?.document ?? empty(id);
     setSession(
       startSession(username, id, document, {
         base: { version: base, text },
-        text: kept && kept !== copy ? printExact(kept.document) : text,
-        atMs: kept?.changedMs,
+        text: latestDraft && latestDraft !== copy ? printExact(latestDraft.document) : text,
+        atMs: latestDraft?.changedMs,
       }),
     );
   }

@@ -57,8 +57,8 @@ function placeOnScreen(picked: GraphElement | undefined): DOMRect {
   const picture = (document.querySelector(".canvas") ?? document.body).getBoundingClientRect();
   if (!found) return picture;
   const { x, y, width, height } = found.getBoundingClientRect();
-  const inView = (at: number, length: number, from: number, to: number) =>
-    Math.max(from, Math.min(at, to - length));
+  const inView = (start: number, length: number, from: number, to: number) =>
+    Math.max(from, Math.min(start, to - length));
   return new DOMRect(
     inView(x, width, picture.left, picture.right),
     inView(y, height, picture.top, picture.bottom),
@@ -77,38 +77,38 @@ export function useWorkbench(session: EditSession) {
     if (search.node !== undefined) return selectOnly({ node: search.node });
     return search.edge === undefined ? EMPTY_SELECTION : selectOnly({ edge: search.edge });
   });
-  const [asked, setAsked] = useState<PickerState>();
+  const [picker, setPicker] = useState<PickerState>();
   /** The connector types being created, by node. */
-  const [making, setMaking] = useState<Readonly<Record<string, string | undefined>>>({});
+  const [creatingTypes, setCreatingTypes] = useState<Readonly<Record<string, string | undefined>>>({});
   /** The pointer of the field to focus. A node's pointer means its first field. */
-  const [wanted, setWanted] = useState<string>();
+  const [focusPointer, setFocusPointer] = useState<string>();
   /** Incremented when a form's value changes externally. */
   const [round, setRound] = useState(0);
 
   const show = (next: EditorSearch) =>
     void navigate({ to: "/workflows/$id/edit", params: { id }, search: next, replace: true });
   const open = (picked: GraphElement) => {
-    setWanted(undefined);
+    setFocusPointer(undefined);
     show(picked);
   };
   const close = () => {
-    const at = single(selection);
-    setAsked(undefined);
+    const element = single(selection);
+    setPicker(undefined);
     show({});
-    if (at) requestAnimationFrame(() => canvas.current?.go(at));
+    if (element) requestAnimationFrame(() => canvas.current?.go(element));
   };
   const now = () => graphOf(draft.getState().document);
 
   const actions = useActions(id, draft, {
     onAdded: (node, needs) => {
-      setAsked(undefined);
+      setPicker(undefined);
       setSelection({ nodes: new Set([node]), edges: new Set() });
-      setMaking((before) => ({ ...before, [node]: needs?.type }));
+      setCreatingTypes((before) => ({ ...before, [node]: needs?.type }));
       open({ node });
       const type = now().nodes.find((each) => each.id === node)?.type;
       const isPlain = type === "source" || type === "sink";
       const needsWords = needs !== undefined || !isPlain;
-      if (needsWords) setWanted(node);
+      if (needsWords) setFocusPointer(node);
       requestAnimationFrame(() => {
         if (needsWords) canvas.current?.reveal(node);
         else canvas.current?.go({ node });
@@ -123,12 +123,12 @@ export function useWorkbench(session: EditSession) {
     if (one && (search.node ?? search.edge) !== undefined) open(one);
   };
 
-  const ask = (isWire: boolean) => {
-    const at = single(selection);
-    const place = at && ("edge" in at ? at : endOf(now(), at.node));
+  const openPicker = (isWire: boolean) => {
+    const element = single(selection);
+    const insertionPoint = element && ("edge" in element ? element : endOf(now(), element.node));
     // A sink has no outputs, and an edge must start at a node.
-    if ((at && !place) || (isWire && (!place || "edge" in place))) return;
-    setAsked({ spot: place, at: placeOnScreen(at), isWire });
+    if ((element && !insertionPoint) || (isWire && (!insertionPoint || "edge" in insertionPoint))) return;
+    setPicker({ spot: insertionPoint, at: placeOnScreen(element), isWire });
   };
 
   const leave = () => {
@@ -164,7 +164,7 @@ export function useWorkbench(session: EditSession) {
     setRound((before) => before + 1);
   };
 
-  const spot = asked?.spot;
+  const spot = picker?.spot;
   /**
    * The canvas's editing callbacks. Stable while no picker is open, because a new object re-renders all
    * nodes.
@@ -176,10 +176,10 @@ export function useWorkbench(session: EditSession) {
       refusal: (wire) => connectionError(graph(), wire),
       onConnect: (wire) => {
         change((before) => connect(before, wire));
-        setAsked(undefined);
+        setPicker(undefined);
       },
-      onMove: (places) => change((before) => move(before, places)),
-      onAdd: (wanted, at) => setAsked({ spot: wanted, at, isWire: false }),
+      onMove: (positions) => change((before) => move(before, positions)),
+      onAdd: (insertionPoint, anchor) => setPicker({ spot: insertionPoint, at: anchor, isWire: false }),
       pending: spot && "from" in spot ? { ...spot, refused: connectionErrors(graph(), spot) } : undefined,
     };
   }, [spot, draft]);
@@ -192,12 +192,13 @@ export function useWorkbench(session: EditSession) {
     canvas,
     selection,
     select,
-    asked,
-    setAsked,
-    making,
-    make: (node: string, type: string | undefined) => setMaking((before) => ({ ...before, [node]: type })),
-    wanted,
-    setWanted,
+    asked: picker,
+    setAsked: setPicker,
+    making: creatingTypes,
+    make: (node: string, type: string | undefined) =>
+      setCreatingTypes((before) => ({ ...before, [node]: type })),
+    wanted: focusPointer,
+    setWanted: setFocusPointer,
     round,
     editing,
     actions,
@@ -205,8 +206,8 @@ export function useWorkbench(session: EditSession) {
     /** Where a palette item goes: after the selection, or after the only unconnected output. */
     spotFor: (kind: PaletteItem): InsertionPoint | undefined => {
       if (kind.node.type === "source") return undefined;
-      const at = single(selection);
-      if (at && "node" in at) return endOf(now(), at.node);
+      const element = single(selection);
+      if (element && "node" in element) return endOf(now(), element.node);
       const graph = now();
       const open = graph.nodes.flatMap(({ id: from }) =>
         openBranches(graph, from).map((branch) => ({ from, branch })),
@@ -217,7 +218,7 @@ export function useWorkbench(session: EditSession) {
     lead: (node: string) => {
       setSelection(selectOnly({ node }));
       show({ node });
-      setWanted(SENDING);
+      setFocusPointer(SENDING);
       requestAnimationFrame(() => canvas.current?.reveal(node));
     },
     remove: (picked: GraphElement) => takeOut(selectOnly(picked)),
@@ -225,18 +226,18 @@ export function useWorkbench(session: EditSession) {
     redo: again(() => draft.temporal.getState().redo()),
     /** Navigates to a validation error. */
     go: (pointer: string) => {
-      const [list, at] = pointerSegments(pointer);
+      const [list, index] = pointerSegments(pointer);
       const { nodes, edges } = now();
-      const node = list === "nodes" ? nodes[Number(at)] : undefined;
-      const edge = list === "edges" ? edges[Number(at)] : undefined;
+      const node = list === "nodes" ? nodes[Number(index)] : undefined;
+      const edge = list === "edges" ? edges[Number(index)] : undefined;
       if (node) open({ node: node.id });
       else if (edge) open({ edge: edge.id });
       else show({ settings: true });
-      setWanted(pointer);
+      setFocusPointer(pointer);
     },
     keys: {
-      add: () => ask(false),
-      connect: () => ask(true),
+      add: () => openPicker(false),
+      connect: () => openPicker(true),
       remove: () => takeOut(selection),
       selectAll: () => setSelection({ nodes: new Set(now().nodes.map((node) => node.id)), edges: new Set() }),
       copy,
@@ -244,20 +245,20 @@ export function useWorkbench(session: EditSession) {
         const chosen = marked();
         const cut = copy();
         if (cut === undefined) return undefined;
-        const gone = { nodes: ids(chosen.graph.nodes), edges: EMPTY_SELECTION.edges };
+        const toRemove = { nodes: ids(chosen.graph.nodes), edges: EMPTY_SELECTION.edges };
         const { edit } = draft.getState();
-        const graph = onGraph((before) => remove(before, gone.nodes, gone.edges));
+        const graph = onGraph((before) => remove(before, toRemove.nodes, toRemove.edges));
         edit((before) => removeNotes(graph(before), ids(chosen.notes)));
-        if (gone.nodes.size > 0) leave();
+        if (toRemove.nodes.size > 0) leave();
         return cut;
       },
-      paste: (given: string) => {
-        const found = parseFragment(given);
+      paste: (clipboardText: string) => {
+        const found = parseFragment(clipboardText);
         if (!found) return void notifications.show({ message: text.notGraph, color: "yellow" });
         draft.getState().edit((before) => {
-          const grown = pasteInto(before, found);
-          setSelection({ nodes: grown.ids, edges: new Set() });
-          return grown.document;
+          const updated = pasteInto(before, found);
+          setSelection({ nodes: updated.ids, edges: new Set() });
+          return updated.document;
         });
         notifications.show({ message: text.pasted(sizeOf(found)) });
       },

@@ -27,7 +27,9 @@ export function ErrorPage() {
             </Title>
           ) : (
             <Text key={text}>
-              {text.split("`").map((part, at) => (at % 2 === 1 ? <Code key={at}>{part}</Code> : part))}
+              {text
+                .split("`")
+                .map((part, index) => (index % 2 === 1 ? <Code key={index}>{part}</Code> : part))}
             </Text>
           ),
         )}

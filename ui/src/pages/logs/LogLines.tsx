@@ -29,22 +29,22 @@ interface Props {
 
 /** A scrollable log view. It follows new lines while at the bottom, and pauses when scrolled up. */
 export function LogLines({ lines, follows, pause, resume }: Props) {
-  const place = useRef<HTMLDivElement>(null);
+  const containerRef = useRef<HTMLDivElement>(null);
   // eslint-disable-next-line react-hooks/incompatible-library -- The compiler is not used.
   const rows = useVirtualizer({
     count: lines.length,
-    getScrollElement: () => place.current,
+    getScrollElement: () => containerRef.current,
     estimateSize: () => 30,
     overscan: 20,
-    getItemKey: (at) => lines[at]?.sequence ?? at,
+    getItemKey: (index) => lines[index]?.sequence ?? index,
   });
   const height = rows.getTotalSize();
   useEffect(() => {
-    if (follows && place.current) place.current.scrollTop = place.current.scrollHeight;
+    if (follows && containerRef.current) containerRef.current.scrollTop = containerRef.current.scrollHeight;
   }, [follows, height, lines]);
   const top = useRef(0);
   const onScroll = () => {
-    const element = place.current;
+    const element = containerRef.current;
     if (!element) return;
     const wentUp = element.scrollTop < top.current - 1;
     top.current = element.scrollTop;
@@ -54,7 +54,7 @@ export function LogLines({ lines, follows, pause, resume }: Props) {
   };
   return (
     <div
-      ref={place}
+      ref={containerRef}
       className="log"
       role="log"
       aria-live="off"

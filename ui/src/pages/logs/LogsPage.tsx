@@ -42,11 +42,11 @@ export function LogsPage() {
 }
 
 function Filter({ search, go }: { search: LogSearch; go: Go }) {
-  const [wanted, setWanted] = useState("");
+  const [searchText, setSearchText] = useState("");
   const { data: list } = useQuery(workflowsQuery({ limit: 200 }));
   const ids = new Set(list?.data.map((workflow) => workflow.id));
   if (search.workflow !== undefined) ids.add(search.workflow);
-  if (wanted !== "") ids.add(wanted);
+  if (searchText !== "") ids.add(searchText);
   const [typed, setTyped] = useState(search.text ?? "");
   const find = useDebouncedCallback((value: string) => {
     go((before) => {
@@ -79,7 +79,7 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
         value={search.workflow ?? null}
         searchable
         clearable
-        onSearchChange={setWanted}
+        onSearchChange={setSearchText}
         onChange={(workflow) =>
           go((before) => {
             const rest = without(before, "workflow");
@@ -114,7 +114,7 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
 function Tailed({ search, go }: { search: LogSearch; go: Go }) {
   const { tail, isLoaded, error, lostAtMs, pause, resume, reload } = useTail(search);
   const shown = linesContaining(tail.lines, search.text ?? "");
-  const fresh = linesContaining(tail.waiting, search.text ?? "").length;
+  const newLineCount = linesContaining(tail.waiting, search.text ?? "").length;
   return (
     <>
       {error != null && <ErrorAlert error={error} retry={reload} />}
@@ -126,7 +126,11 @@ function Tailed({ search, go }: { search: LogSearch; go: Go }) {
       )}
       <Group gap="xs" mih={36} fz="sm">
         <Button variant={tail.follows ? "light" : "filled"} size="xs" onClick={tail.follows ? pause : resume}>
-          {tail.follows ? strings.pause : fresh > 0 ? strings.fresh(grouped(fresh)) : strings.follow}
+          {tail.follows
+            ? strings.pause
+            : newLineCount > 0
+              ? strings.fresh(grouped(newLineCount))
+              : strings.follow}
         </Button>
         <span role="status">{tail.follows ? strings.following : strings.still}</span>
         {tail.missed > 0 && (

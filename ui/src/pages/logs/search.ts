@@ -13,11 +13,11 @@ const isLevel = (value: unknown): value is LogLevel => LEVELS.some((level) => le
 /** Parses the URL state, ignoring invalid values. */
 export function logSearch(search: Record<string, unknown>): LogSearch {
   const { level } = search;
-  const at = Number(search["at"]);
+  const timeMs = Number(search["at"]);
   return {
     ...(isLevel(level) ? { level } : {}),
     ...stringParam(search, "workflow"),
     ...stringParam(search, "text"),
-    ...(Number.isSafeInteger(at) && at > 0 ? { at } : {}),
+    ...(Number.isSafeInteger(timeMs) && timeMs > 0 ? { at: timeMs } : {}),
   };
 }

@@ -10,7 +10,7 @@ const line = (sequence: number, message = `line ${sequence}`): LogLine => ({
   message,
 });
 const lines = (from: number, until: number) =>
-  Array.from({ length: until - from }, (_, at) => line(from + at));
+  Array.from({ length: until - from }, (_, index) => line(from + index));
 const numbers = (list: readonly LogLine[]) => list.map((each) => each.sequence);
 
 test("D17: new lines are buffered while paused", () => {

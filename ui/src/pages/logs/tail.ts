@@ -27,8 +27,8 @@ export const EMPTY: Tail = {
 
 function joined(before: readonly LogLine[], more: readonly LogLine[]): readonly LogLine[] {
   const last = before.at(-1)?.sequence ?? -1;
-  const fresh = more.filter((line) => line.sequence > last);
-  return fresh.length === 0 ? before : [...before, ...fresh];
+  const newLines = more.filter((line) => line.sequence > last);
+  return newLines.length === 0 ? before : [...before, ...newLines];
 }
 
 /** Adds lines. While paused they are buffered, so that the visible lines do not move. */
@@ -70,9 +70,9 @@ export function paused(tail: Tail): Tail {
 
 /** The lines that contain a text, ignoring case. */
 export function linesContaining(lines: readonly LogLine[], text: string): readonly LogLine[] {
-  const wanted = text.toLowerCase();
-  if (wanted === "") return lines;
+  const needle = text.toLowerCase();
+  if (needle === "") return lines;
   return lines.filter((line) =>
-    `${line.target} ${line.workflow ?? ""} ${line.message}`.toLowerCase().includes(wanted),
+    `${line.target} ${line.workflow ?? ""} ${line.message}`.toLowerCase().includes(needle),
   );
 }

@@ -40,7 +40,7 @@ export function useTail({ level, workflow }: LogFilter): TailState {
     let timer: ReturnType<typeof setTimeout> | undefined;
 
     // The stream opens before this request, so lines logged in between are duplicated instead of lost.
-    const ask = async () => {
+    const poll = async () => {
       try {
         const answer = await readLogs(filter, 0);
         if (isOver) return;
@@ -55,13 +55,13 @@ export function useTail({ level, workflow }: LogFilter): TailState {
       source = new EventSource(logStream(filter));
       source.onopen = () => {
         setLostAtMs(undefined);
-        void ask();
+        void poll();
       };
       source.onerror = () => {
         setLostAtMs((before) => before ?? Date.now());
         // An error response closes the stream permanently. The request reveals the reason.
         if (source?.readyState !== EventSource.CLOSED) return;
-        void ask();
+        void poll();
         timer = setTimeout(open, RECONNECT_MS);
       };
       source.addEventListener("logs", (event: MessageEvent<string>) => {

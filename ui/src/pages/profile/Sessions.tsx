@@ -74,7 +74,7 @@ export function Sessions() {
 }
 
 function Everywhere() {
-  const [asked, ask] = useDisclosure(false);
+  const [isConfirming, confirmation] = useDisclosure(false);
   const client = useQueryClient();
   const navigate = useNavigate();
   const out = useMutation({
@@ -88,10 +88,10 @@ function Everywhere() {
   });
   return (
     <Group>
-      <Button variant="default" onClick={ask.open}>
+      <Button variant="default" onClick={confirmation.open}>
         {strings.submit}
       </Button>
-      {asked && (
+      {isConfirming && (
         <Confirm
           danger
           title={strings.confirmTitle}
@@ -99,7 +99,7 @@ function Everywhere() {
           pending={out.isPending}
           error={out.error}
           onConfirm={() => out.mutate()}
-          onClose={ask.close}
+          onClose={confirmation.close}
         >
           {strings.confirm}
         </Confirm>

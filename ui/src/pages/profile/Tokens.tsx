@@ -22,12 +22,12 @@ const route = getRouteApi("/inside/profile");
 /** The current user's API tokens. Administrators can see everyone's. */
 export function Tokens() {
   const me = useMe();
-  const { tokens: whose } = route.useSearch();
+  const { tokens: tokenScope } = route.useSearch();
   const navigate = route.useNavigate();
   const query = useQuery(tokensQuery);
-  const [making, setMaking] = useState(false);
+  const [isCreating, setCreating] = useState(false);
   const [revoked, setRevoked] = useState<Token>();
-  const all = whose === "all" && me.role === "Administrator";
+  const all = tokenScope === "all" && me.role === "Administrator";
   return (
     <Paper withBorder p="md" component="section" aria-label={strings.title}>
       <Stack gap="sm">
@@ -48,7 +48,7 @@ export function Tokens() {
                 ]}
               />
             )}
-            <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setMaking(true)}>
+            <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setCreating(true)}>
               {strings.add}
             </Button>
           </Group>
@@ -66,7 +66,7 @@ export function Tokens() {
           )}
         </Loaded>
       </Stack>
-      {making && <TokenDialog onClose={() => setMaking(false)} />}
+      {isCreating && <TokenDialog onClose={() => setCreating(false)} />}
       {revoked && <RevokeDialog token={revoked} onClose={() => setRevoked(undefined)} />}
     </Paper>
   );

@@ -86,11 +86,11 @@ function readable(schema: string): string {
 /** A version's content and diff. */
 function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
   const [chosen, setChosen] = useState<string>();
-  const at = Math.max(
+  const index = Math.max(
     versions.findIndex(({ version }) => `${version}` === chosen),
     0,
   );
-  const [shown, before] = [versions[at], versions[at + 1]];
+  const [shown, before] = [versions[index], versions[index + 1]];
   if (!shown) return null;
   return (
     <Stack gap="sm">

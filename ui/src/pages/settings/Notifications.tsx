@@ -58,8 +58,8 @@ function Form({ setting }: { setting: Setting | undefined }) {
       <Stack gap="sm">
         <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }}>
           {names.map((name) => {
-            const kept = before[name];
-            const secret = isSecret(kept);
+            const storedValue = before[name];
+            const secret = isSecret(storedValue);
             return (
               <TextInput
                 key={name}
@@ -68,7 +68,7 @@ function Form({ setting }: { setting: Setting | undefined }) {
                 inputWrapperOrder={["label", "input", "description", "error"]}
                 placeholder={secret ? strings.secretSet : undefined}
                 autoComplete="off"
-                value={shownOf(typed[name] ?? (secret ? "" : kept))}
+                value={shownOf(typed[name] ?? (secret ? "" : storedValue))}
                 onChange={(event) => {
                   const value = event.currentTarget.value;
                   setTyped((others) => ({ ...others, [name]: value }));

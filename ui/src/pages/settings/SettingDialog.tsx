@@ -36,12 +36,12 @@ function firstOf(setting: Setting | undefined): { kind: Kind; text: string } {
 export function SettingDialog({ setting, onClose }: { setting: Setting | undefined; onClose: () => void }) {
   const client = useQueryClient();
   // The list keeps refreshing, but the edit stays tied to its initial version.
-  const [began, setBegan] = useState(setting);
+  const [original, setOriginal] = useState(setting);
   const [name, setName] = useState(setting?.name ?? "");
   const [{ kind, text: value }, setValue] = useState(() => firstOf(setting));
   const [missing, setMissing] = useState<string>();
   const [theirs, setTheirs] = useState<Setting>();
-  const secret = began !== undefined && isSecret(began.value);
+  const secret = original !== undefined && isSecret(original.value);
   const save = useMutation({
     mutationFn: ({ draft, etag }: { draft: string; etag: string }) => saveSetting(name, etag, draft),
     onSuccess: async () => {
@@ -70,22 +70,22 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
   };
   const take = () => {
     if (!theirs) return;
-    setBegan(theirs);
+    setOriginal(theirs);
     setValue(firstOf(theirs));
     setTheirs(undefined);
     save.reset();
   };
-  const title = began ? (secret ? strings.replaceTitle(name) : strings.editTitle(name)) : strings.addTitle;
+  const title = original ? (secret ? strings.replaceTitle(name) : strings.editTitle(name)) : strings.addTitle;
   return (
     <FormDialog
       title={title}
       size="lg"
       submit={text.action.save}
       pending={save.isPending}
-      onSubmit={() => submit(began?.etag ?? DEFAULT_TAG)}
+      onSubmit={() => submit(original?.etag ?? DEFAULT_TAG)}
       onClose={onClose}
     >
-      {!began && (
+      {!original && (
         <TextInput
           label={strings.name}
           description={strings.nameHint}
@@ -109,7 +109,7 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
         <Value
           kind={kind}
           value={value}
-          focused={began !== undefined}
+          focused={original !== undefined}
           onChange={(to, next) => setValue({ kind: to, text: next })}
         />
       )}
@@ -120,7 +120,7 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
       )}
       {theirs ? (
         <Conflict pending={save.isPending} onKeep={() => submit(theirs.etag)} onTake={take}>
-          <ChangedValues changes={changesOf(began ?? { ...theirs, value: "" }, theirs, FIELDS)} />
+          <ChangedValues changes={changesOf(original ?? { ...theirs, value: "" }, theirs, FIELDS)} />
         </Conflict>
       ) : (
         save.error && <ErrorAlert error={save.error} />

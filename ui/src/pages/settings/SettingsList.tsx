@@ -50,7 +50,11 @@ export function SettingsList() {
         />
         <Loaded query={query}>
           {(all) => (
-            <Rows all={all} search={search ?? ""} onOpen={(what, which) => go({ open: what, name: which })} />
+            <Rows
+              all={all}
+              search={search ?? ""}
+              onOpen={(action, which) => go({ open: action, name: which })}
+            />
           )}
         </Loaded>
       </Stack>
@@ -112,7 +116,7 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
   );
 }
 
-type Open = (what: "change" | "remove", name: string) => void;
+type Open = (action: "change" | "remove", name: string) => void;
 
 function Actions({ setting, onOpen }: { setting: Setting; onOpen: Open }) {
   const word = isSecret(setting.value) ? strings.replace : strings.change;

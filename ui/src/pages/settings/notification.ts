@@ -9,8 +9,8 @@ export type Draft = Readonly<Record<string, unknown>>;
  */
 export function draftOf(before: Draft, typed: Draft): string {
   const all = Object.entries({ ...before, ...typed });
-  const given = all.filter(([, value]) => value !== "" && value !== false && value != null);
-  return JSON.stringify({ value: Object.fromEntries(given) });
+  const entries = all.filter(([, value]) => value !== "" && value !== false && value != null);
+  return JSON.stringify({ value: Object.fromEntries(entries) });
 }
 
 /** Formats a value for an input, with exact numbers. */

@@ -10,14 +10,15 @@ import { AuthLayout } from "../AuthLayout";
 
 export function SetupPage() {
   // The token is in the URL fragment, which is never sent to a server.
-  const given = useLocation({ select: (location) => location.hash }) || undefined;
+  const hashToken = useLocation({ select: (location) => location.hash }) || undefined;
   const navigate = useNavigate();
   const client = useQueryClient();
   const [token, setToken] = useState("");
   const [username, setUsername] = useState("admin");
   const [password, setPassword] = useState("");
   const setUp = useMutation({
-    mutationFn: () => data(api.POST("/api/setup", { body: { token: given ?? token, username, password } })),
+    mutationFn: () =>
+      data(api.POST("/api/setup", { body: { token: hashToken ?? token, username, password } })),
     onSuccess: async (me) => {
       setCsrf(me.csrf_token);
       client.setQueryData(meQuery.queryKey, me);
@@ -34,7 +35,7 @@ export function SetupPage() {
         }}
       >
         <Stack gap="sm">
-          {given === undefined && (
+          {hashToken === undefined && (
             <TextInput
               label={text.setup.token}
               description={text.setup.tokenHint}

@@ -7,11 +7,11 @@ import { usersText } from "../../text/users";
 /** Deletes a user after confirmation. */
 export function DeleteUserDialog({ who, onClose }: { who: string; onClose: () => void }) {
   const client = useQueryClient();
-  const person = useQuery(userQuery(who));
+  const userResult = useQuery(userQuery(who));
   const tokens = useQuery(tokensQuery);
   const remove = useMutation({
     mutationFn: async () => {
-      const { etag } = person.data ?? (await client.query(userQuery(who)));
+      const { etag } = userResult.data ?? (await client.query(userQuery(who)));
       await deleteUser(who, etag);
     },
     onSuccess: async () => {
@@ -20,7 +20,7 @@ export function DeleteUserDialog({ who, onClose }: { who: string; onClose: () =>
       notifications.show({ message: usersText.done.removed(who), color: "teal" });
       onClose();
     },
-    onError: () => void person.refetch(),
+    onError: () => void userResult.refetch(),
   });
   const theirs = tokens.data?.data.filter((token) => token.user === who).length;
   return (
@@ -29,7 +29,7 @@ export function DeleteUserDialog({ who, onClose }: { who: string; onClose: () =>
       title={usersText.removeTitle(who)}
       submit={usersText.remove}
       pending={remove.isPending}
-      error={remove.error ?? person.error}
+      error={remove.error ?? userResult.error}
       onConfirm={() => remove.mutate()}
       onClose={onClose}
     >

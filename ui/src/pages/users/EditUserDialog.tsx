@@ -16,10 +16,10 @@ import { usersText } from "../../text/users";
 const { form } = usersText;
 
 const FIELDS = [
-  [form.role, (person: User) => person.role],
-  [form.fullName, (person: User) => person.full_name],
-  [form.email, (person: User) => person.email],
-  [form.disabled, (person: User) => (person.disabled ? "yes" : "no")],
+  [form.role, (user: User) => user.role],
+  [form.fullName, (user: User) => user.full_name],
+  [form.email, (user: User) => user.email],
+  [form.disabled, (user: User) => (user.disabled ? "yes" : "no")],
 ] as const;
 
 /** Edits a user's details and role, based on the version loaded when the dialog opened. */
@@ -41,33 +41,33 @@ export function EditUserDialog({ who, onClose }: { who: string; onClose: () => v
 function ChangeForm({ person, onClose }: { person: User; onClose: () => void }) {
   const client = useQueryClient();
   const me = useMe();
-  const [began, setBegan] = useState(person);
-  const [mine, setMine] = useState(person);
+  const [original, setOriginal] = useState(person);
+  const [edited, setEdited] = useState(person);
   const [theirs, setTheirs] = useState<User>();
   const save = useMutation({
     mutationFn: (etag: string) =>
-      updateUser(mine.username, etag, {
-        role: mine.role,
-        full_name: mine.full_name,
-        email: mine.email,
-        disabled: mine.disabled,
+      updateUser(edited.username, etag, {
+        role: edited.role,
+        full_name: edited.full_name,
+        email: edited.email,
+        disabled: edited.disabled,
       }),
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: ["users"] });
-      if (mine.username === me.username) await client.invalidateQueries({ queryKey: meQuery.queryKey });
-      notifications.show({ message: usersText.done.changed(mine.username), color: "teal" });
+      if (edited.username === me.username) await client.invalidateQueries({ queryKey: meQuery.queryKey });
+      notifications.show({ message: usersText.done.changed(edited.username), color: "teal" });
       onClose();
     },
     onError: async (error) => {
       if (!asProblem(error).isConflict) return;
-      setTheirs((await client.query(userQuery(mine.username))).document);
+      setTheirs((await client.query(userQuery(edited.username))).document);
     },
   });
-  const change = (part: Partial<User>) => setMine((before) => ({ ...before, ...part }));
+  const change = (part: Partial<User>) => setEdited((before) => ({ ...before, ...part }));
   const take = () => {
     if (!theirs) return;
-    setBegan(theirs);
-    setMine(theirs);
+    setOriginal(theirs);
+    setEdited(theirs);
     setTheirs(undefined);
     save.reset();
   };
@@ -76,40 +76,40 @@ function ChangeForm({ person, onClose }: { person: User; onClose: () => void }) 
       title={usersText.changeTitle(person.username)}
       submit={text.action.save}
       pending={save.isPending}
-      onSubmit={() => save.mutate(began.etag)}
+      onSubmit={() => save.mutate(original.etag)}
       onClose={onClose}
     >
-      {mine.username === me.username && <Alert color="yellow">{form.self}</Alert>}
+      {edited.username === me.username && <Alert color="yellow">{form.self}</Alert>}
       <NativeSelect
         label={form.role}
         data={[...ROLES]}
         data-autofocus
-        value={mine.role}
+        value={edited.role}
         onChange={(event) => change({ role: event.currentTarget.value as Role })}
       />
       <TextInput
         label={form.fullName}
         maxLength={200}
         autoComplete="off"
-        value={mine.full_name}
+        value={edited.full_name}
         onChange={(event) => change({ full_name: event.currentTarget.value })}
       />
       <TextInput
         label={form.email}
         maxLength={200}
         autoComplete="off"
-        value={mine.email}
+        value={edited.email}
         onChange={(event) => change({ email: event.currentTarget.value })}
       />
       <Checkbox
         label={form.disabled}
         description={form.disabledHint}
-        checked={mine.disabled}
+        checked={edited.disabled}
         onChange={(event) => change({ disabled: event.currentTarget.checked })}
       />
       {theirs ? (
         <Conflict pending={save.isPending} onKeep={() => save.mutate(theirs.etag)} onTake={take}>
-          <ChangedValues changes={changesOf(began, theirs, FIELDS)} />
+          <ChangedValues changes={changesOf(original, theirs, FIELDS)} />
         </Conflict>
       ) : (
         save.error && <ErrorAlert error={save.error} />

@@ -69,7 +69,7 @@ function People() {
             <Nobody filtered={search.search !== undefined} />
           ) : (
             <Stack gap="xs">
-              <UsersTable people={data} onOpen={(open, who) => go({ open, who })} />
+              <UsersTable people={data} onOpen={(open, username) => go({ open, who: username })} />
               <Group justify="space-between">
                 <Text size="sm" c="dimmed" role="status">
                   {usersText.total(count(data.length), count(total))}

@@ -7,20 +7,20 @@ import { Ago } from "../../components/Time";
 import { usersText } from "../../text/users";
 import type { Dialog } from "./search";
 
-type Open = (dialog: Dialog, who: string) => void;
+type Open = (dialog: Dialog, username: string) => void;
 
 /** One page of users. */
 export function UsersTable({ people, onOpen }: { people: readonly User[]; onOpen: Open }) {
   const { columns: strings } = usersText;
   const columns: Column<User>[] = [
-    { key: "who", label: strings.who, cell: (person) => <Name person={person} /> },
-    { key: "role", label: strings.role, plain: true, width: 150, cell: (person) => person.role },
-    { key: "email", label: strings.email, plain: true, cell: (person) => person.email },
+    { key: "who", label: strings.who, cell: (user) => <Name person={user} /> },
+    { key: "role", label: strings.role, plain: true, width: 150, cell: (user) => user.role },
+    { key: "email", label: strings.email, plain: true, cell: (user) => user.email },
     {
       key: "changed",
       label: strings.changed,
       width: 120,
-      cell: (person) => <Ago ms={person.changed_at} />,
+      cell: (user) => <Ago ms={user.changed_at} />,
     },
     {
       key: "actions",
@@ -28,16 +28,11 @@ export function UsersTable({ people, onOpen }: { people: readonly User[]; onOpen
       quiet: true,
       end: true,
       width: 60,
-      cell: (person) => <Actions who={person.username} onOpen={onOpen} />,
+      cell: (user) => <Actions who={user.username} onOpen={onOpen} />,
     },
   ];
   return (
-    <StackTable
-      label={usersText.title}
-      rows={people}
-      columns={columns}
-      rowKey={(person) => person.username}
-    />
+    <StackTable label={usersText.title} rows={people} columns={columns} rowKey={(user) => user.username} />
   );
 }
 

@@ -12,7 +12,7 @@ const DIALOGS = ["add", "change", "password", "factor", "remove"] as const;
 
 export type Dialog = (typeof DIALOGS)[number];
 
-const said = (value: unknown): string | undefined =>
+const optionalText = (value: unknown): string | undefined =>
   // The router parses digits as a number.
   (typeof value === "string" && value !== "") || typeof value === "number" ? String(value) : undefined;
 
@@ -20,15 +20,15 @@ const said = (value: unknown): string | undefined =>
  * Parses the URL state. Invalid values are explicitly set to `undefined`, because the router keeps the raw
  * value of omitted keys.
  */
-export function usersSearch(given: Record<string, unknown>): UsersSearch {
-  const page = Number(given["page"]);
-  const who = said(given["who"]);
-  const open = DIALOGS.find((dialog) => dialog === given["open"]);
-  const opens = open === "add" || (open !== undefined && who !== undefined);
+export function usersSearch(params: Record<string, unknown>): UsersSearch {
+  const page = Number(params["page"]);
+  const username = optionalText(params["who"]);
+  const open = DIALOGS.find((dialog) => dialog === params["open"]);
+  const opens = open === "add" || (open !== undefined && username !== undefined);
   return {
     page: Number.isInteger(page) && page > 1 ? page : undefined,
-    search: said(given["search"]),
+    search: optionalText(params["search"]),
     open: opens ? open : undefined,
-    who: opens && open !== "add" ? who : undefined,
+    who: opens && open !== "add" ? username : undefined,
   };
 }

@@ -32,13 +32,13 @@ export function DetailPanel({ id, graph, store, search, onPath }: Props) {
   const { open } = useWorkflowNavigation(id);
   const close = () => open({});
   const { journey, message } = search;
-  const letter = journey === undefined ? undefined : letterOf(journey);
-  if (letter || message !== undefined) {
+  const deadLetter = journey === undefined ? undefined : letterOf(journey);
+  if (deadLetter || message !== undefined) {
     return (
       <Panel key={journey ?? message} title={traceText.title(message ?? journey ?? "")} onClose={close}>
         <RequirePermission operation="getDeadLetter" role="Editor">
-          {letter ? (
-            <DeadLetterTrace id={id} graph={graph} {...letter} onPath={onPath} />
+          {deadLetter ? (
+            <DeadLetterTrace id={id} graph={graph} {...deadLetter} onPath={onPath} />
           ) : (
             <TraceById id={id} graph={graph} message={message ?? ""} onPath={onPath} />
           )}

@@ -17,9 +17,9 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
   const status = metrics?.status ?? view.status;
   const { data: versions } = useQuery(versionsQuery(view.id));
   const saved = versions?.data.find((each) => each.version === view.version);
-  const runs = view.active ? status?.version : undefined;
+  const liveVersion = view.active ? status?.version : undefined;
   const facts: [string, ReactNode][] = [
-    [text.live, runs == null ? text.liveNone : `v${runs}`],
+    [text.live, liveVersion == null ? text.liveNone : `v${liveVersion}`],
     [
       text.saved,
       <>
@@ -42,7 +42,7 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
           </Fact>
         ))}
       </dl>
-      {runs != null && runs !== view.version && (
+      {liveVersion != null && liveVersion !== view.version && (
         <Text size="sm" fw={600}>
           {text.differs}
         </Text>

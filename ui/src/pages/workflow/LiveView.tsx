@@ -30,14 +30,18 @@ const text = liveText.picture;
 /** The live version's graph, or the saved version's if none is live. */
 function useRunning({ view, document }: LoadedWorkflow) {
   const { id, version, active } = view;
-  const told = useLive((live) => live.metricsByWorkflow[id]?.status.version) ?? view.status?.version;
-  const runs = active ? (told ?? undefined) : undefined;
-  const other = useQuery({ ...versionQuery(id, runs ?? 0), enabled: runs !== undefined && runs !== version });
+  const reportedVersion =
+    useLive((live) => live.metricsByWorkflow[id]?.status.version) ?? view.status?.version;
+  const liveVersion = active ? (reportedVersion ?? undefined) : undefined;
+  const other = useQuery({
+    ...versionQuery(id, liveVersion ?? 0),
+    enabled: liveVersion !== undefined && liveVersion !== version,
+  });
   const graph = useMemo(() => {
     const running = other.data === undefined ? undefined : parseExact(other.data);
-    return graphOf(runs !== version && isObject(running) ? running : document);
-  }, [other.data, document, runs, version]);
-  return { runs, graph };
+    return graphOf(liveVersion !== version && isObject(running) ? running : document);
+  }, [other.data, document, liveVersion, version]);
+  return { runs: liveVersion, graph };
 }
 
 /** The live view: graph with metrics, live taps and history. */

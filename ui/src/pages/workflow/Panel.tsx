@@ -15,21 +15,21 @@ export function Panel({
   onClose: () => void;
   children: ReactNode;
 }) {
-  const place = useRef<HTMLDivElement>(null);
+  const containerRef = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const before = document.activeElement;
     // When opened from a link, scroll it into view: on a phone it is below the graph.
     if (before === document.body || !canFocus(before)) {
-      const top = place.current?.getBoundingClientRect().top ?? 0;
-      if (top > window.innerHeight) place.current?.scrollIntoView({ block: "center" });
+      const top = containerRef.current?.getBoundingClientRect().top ?? 0;
+      if (top > window.innerHeight) containerRef.current?.scrollIntoView({ block: "center" });
       return;
     }
-    place.current?.focus();
+    containerRef.current?.focus();
     return () => before.focus({ preventScroll: true });
   }, []);
   return (
     <Paper
-      ref={place}
+      ref={containerRef}
       component="aside"
       withBorder
       p="sm"

@@ -20,22 +20,22 @@ interface Props {
 
 /** Sink controls: pause, resume, retry and skip. */
 export function SinkControls({ workflow, sink, name, next }: Props) {
-  const [asked, setAsked] = useState<{ until: number; waiting: number }>();
+  const [pendingSkip, setPendingSkip] = useState<{ until: number; waiting: number }>();
   const act = useMutation({
-    mutationFn: (hand: SinkControl) => controlSink(hand, workflow, sink.id),
-    onSuccess: (_, hand) => notifications.show({ message: text.done[hand](name) }),
+    mutationFn: (control: SinkControl) => controlSink(control, workflow, sink.id),
+    onSuccess: (_, control) => notifications.show({ message: text.done[control](name) }),
     onError: (error) => notifications.show({ color: "red", message: asProblem(error).message }),
   });
   const pass = useMutation({
     mutationFn: (until: number) => skipBacklog(workflow, sink.id, until),
     onSuccess: () => {
-      setAsked(undefined);
+      setPendingSkip(undefined);
       notifications.show({ message: text.skipDone(name) });
     },
   });
-  const item = (hand: SinkControl) => (
-    <ActionItem operation={SINK_CONTROLS[hand]} onClick={() => act.mutate(hand)}>
-      {text[hand]}
+  const item = (control: SinkControl) => (
+    <ActionItem operation={SINK_CONTROLS[control]} onClick={() => act.mutate(control)}>
+      {text[control]}
     </ActionItem>
   );
   return (
@@ -53,23 +53,23 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
             <ActionItem
               operation="skipSink"
               color={DANGER}
-              onClick={() => setAsked({ until: next, waiting: sink.backlog })}
+              onClick={() => setPendingSkip({ until: next, waiting: sink.backlog })}
             >
               {text.skip}
             </ActionItem>
           )}
         </Menu.Dropdown>
       </Menu>
-      {asked && (
+      {pendingSkip && (
         <Confirm
-          title={text.skipTitle(name, asked.waiting)}
+          title={text.skipTitle(name, pendingSkip.waiting)}
           submit={text.submit}
           danger
           typed={sink.id}
           pending={pass.isPending}
           error={pass.error}
-          onConfirm={() => pass.mutate(asked.until)}
-          onClose={() => setAsked(undefined)}
+          onConfirm={() => pass.mutate(pendingSkip.until)}
+          onClose={() => setPendingSkip(undefined)}
         >
           {text.skipText(name)}
         </Confirm>

@@ -94,13 +94,15 @@ const Name = memo(function Name({ id, type }: Pick<SinkState, "id" | "type">) {
 /** A sink's state, and its error if it is not writing. */
 function State({ status, sink }: { status: Status; sink: SinkState }) {
   const { health, reason } = usageOf(status, sink, useNow());
-  const said = sink.paused ? sinkControlsText.paused : (reason ?? (sink.lagging ? text.lagging : undefined));
+  const statusText = sink.paused
+    ? sinkControlsText.paused
+    : (reason ?? (sink.lagging ? text.lagging : undefined));
   return (
     <div>
       <HealthBadge health={health} />
-      {said !== undefined && (
+      {statusText !== undefined && (
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-          <ServerMessage>{said}</ServerMessage>
+          <ServerMessage>{statusText}</ServerMessage>
         </Text>
       )}
     </div>

@@ -90,8 +90,8 @@ export function SendTestMessage({
     mutationFn: async (): Promise<{ accepted: TracedMessage } | { refused: unknown }> => {
       // A source also returns 401 for a wrong secret, which does not mean that the session expired.
       try {
-        const at = await client.query(addressQuery(entry.source));
-        const message = messageOf(entry, await sendTest(entry, at, body, secret), body);
+        const sourceAddress = await client.query(addressQuery(entry.source));
+        const message = messageOf(entry, await sendTest(entry, sourceAddress, body, secret), body);
         onSent?.(body);
         return { accepted: { message, entered: message, place: await logEndPosition(id) } };
       } catch (refused) {

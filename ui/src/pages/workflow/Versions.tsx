@@ -35,7 +35,7 @@ export function Versions({
   const query = useQuery(versionsQuery(id));
   const navigate = useNavigate();
   // The state that the user reviewed. A rollback must not silently override a newer version.
-  const [asked, setAsked] = useState<{ version: number; etag: string; saved: number }>();
+  const [pendingRollback, setPendingRollback] = useState<{ version: number; etag: string; saved: number }>();
   const compare = (from: number, to: number) =>
     void navigate({
       to: "/workflows/$id",
@@ -54,7 +54,7 @@ export function Versions({
           saved: version.version === saved,
           runs: version.version === runs,
           onCompare: () => compare(version.version, saved),
-          onRollBack: () => setAsked({ version: version.version, etag: loaded.etag, saved }),
+          onRollBack: () => setPendingRollback({ version: version.version, etag: loaded.etag, saved }),
         });
         return (
           <Stack gap="lg">
@@ -103,8 +103,13 @@ export function Versions({
               ))}
             </Stack>
             <Compare id={id} versions={versions} from={from} to={to} onChange={compare} />
-            {asked && (
-              <RollBack id={id} active={loaded.view.active} {...asked} onClose={() => setAsked(undefined)} />
+            {pendingRollback && (
+              <RollBack
+                id={id}
+                active={loaded.view.active}
+                {...pendingRollback}
+                onClose={() => setPendingRollback(undefined)}
+              />
             )}
           </Stack>
         );

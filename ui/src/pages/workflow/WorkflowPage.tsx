@@ -50,7 +50,7 @@ function Whole({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
   const { id, status } = loaded.view;
   const navigate = useNavigate();
   const graph = useMemo(() => graphOf(loaded.document), [loaded.document]);
-  const runs = useLive((live) => live.metricsByWorkflow[id]?.status.version);
+  const liveVersion = useLive((live) => live.metricsByWorkflow[id]?.status.version);
   const { tab = "live" } = search;
   const show = (next: Tab) =>
     void navigate({
@@ -93,7 +93,7 @@ function Whole({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
         </Tabs.Panel>
         <Tabs.Panel value="versions">
           <Suspense fallback={<Loading />}>
-            <Versions loaded={loaded} runs={runs ?? status?.version} search={search} />
+            <Versions loaded={loaded} runs={liveVersion ?? status?.version} search={search} />
           </Suspense>
         </Tabs.Panel>
         <Tabs.Panel value="text">

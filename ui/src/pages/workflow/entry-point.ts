@@ -129,8 +129,8 @@ export async function sendTest(
     return (await publish(entry.source, { payload: body, ...proof })).id;
   }
   const headers = new Headers({ "Content-Type": "application/json" });
-  const made = `test-${Date.now()}-${Math.random().toString(36).slice(2, 8)}`;
-  headers.set(entry.idHeader, made);
+  const generatedId = `test-${Date.now()}-${Math.random().toString(36).slice(2, 8)}`;
+  headers.set(entry.idHeader, generatedId);
   if (entry.guarded && entry.type === "webhook") {
     headers.set("X-Hub-Signature-256", `sha256=${await signature(secret, body)}`);
   } else if (entry.guarded) headers.set("X-API-Key", secret);
@@ -142,7 +142,7 @@ export async function sendTest(
   }
   const answer = (await response.json().catch(() => ({}))) as unknown;
   if (!response.ok) throw new Problem(response.status, refused(answer));
-  return acceptedId(answer) ?? made;
+  return acceptedId(answer) ?? generatedId;
 }
 
 interface GraphqlError {

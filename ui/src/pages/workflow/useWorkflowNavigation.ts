@@ -10,8 +10,8 @@ export function useWorkflowNavigation(id: string) {
       void navigate({ params: { id }, search, replace, resetScroll: false });
     return {
       /** Opens or closes the side panel, adding a history entry. */
-      open: (what: Pick<WorkflowSearch, "node" | "edge">) =>
-        go(({ view }) => ({ ...(view ? { view } : {}), ...what }), false),
+      open: (element: Pick<WorkflowSearch, "node" | "edge">) =>
+        go(({ view }) => ({ ...(view ? { view } : {}), ...element }), false),
       /** Changes how the current content is shown. */
       change: (search: (before: WorkflowSearch) => WorkflowSearch) => go(search, true),
     };

@@ -24,9 +24,9 @@ test("omits server-generated fields and keeps exact numbers (D13)", () => {
 
 /** Mocks the server with a sequence of responses. */
 function answers(...all: [status: number, body: string, etag?: string][]) {
-  const asked: { method: string; etag: string | null; body: string }[] = [];
+  const requests: { method: string; etag: string | null; body: string }[] = [];
   vi.stubGlobal("fetch", async (request: Request) => {
-    asked.push({
+    requests.push({
       method: request.method,
       etag: request.headers.get("If-Match"),
       body: await request.text(),
@@ -34,27 +34,27 @@ function answers(...all: [status: number, body: string, etag?: string][]) {
     const [status, body, etag = ""] = all.shift() ?? [500, "{}"];
     return new Response(body, { status, headers: { "Content-Type": "application/json", etag } });
   });
-  return asked;
+  return requests;
 }
 
 const stale = '{"status": 412, "detail": "changed"}';
 const edit = { id: "w", text: '{"mine": 1}', etag: '"1"', message: "" };
 
 test("a conflicting save is rejected and overwrites nothing (D2)", async () => {
-  const asked = answers([412, stale], [200, '{"id": "w", "theirs": 1}', '"2"']);
+  const requests = answers([412, stale], [200, '{"id": "w", "theirs": 1}', '"2"']);
   const base = parseWorkflow('{"id": "w"}', '"1"').text;
   await expect(saveEdit({ ...edit, base })).rejects.toMatchObject({ status: 412 });
-  expect(asked.map((each) => each.method)).toEqual(["PUT", "GET"]);
-  expect(asked[0]?.etag).toBe('"1"');
+  expect(requests.map((each) => each.method)).toEqual(["PUT", "GET"]);
+  expect(requests[0]?.etag).toBe('"1"');
 });
 
 test("a concurrent start is not a conflict, and the edit uses its revision (D3)", async () => {
   const started = '{"id": "w", "active": true, "changed_by": "bob"}';
-  const asked = answers([412, stale], [200, started, '"2"'], [200, '{"id": "w", "mine": 1}', '"3"']);
+  const requests = answers([412, stale], [200, started, '"2"'], [200, '{"id": "w", "mine": 1}', '"3"']);
   const base = parseWorkflow('{"id": "w", "active": false, "changed_by": "ann"}', '"1"').text;
   expect((await saveEdit({ ...edit, base })).etag).toBe('"3"');
-  expect(asked.map((each) => each.etag)).toEqual(['"1"', null, '"2"']);
-  expect(asked[2]?.body).toBe('{"mine": 1}');
+  expect(requests.map((each) => each.etag)).toEqual(['"1"', null, '"2"']);
+  expect(requests[2]?.body).toBe('{"mine": 1}');
 });
 
 test("reads the endpoint from the source and keeps secrets out of the curl command (D12)", () => {
@@ -78,8 +78,8 @@ test("a gRPC source has a default path, and its command includes the message byt
 
 test("shows the dedicated ingress address", () => {
   const here = new URL("https://hermod.example:8443");
-  const told = [{}, { port: 8090 }, { port: 8090, host: "[fd00::1]" }];
-  expect(told.map((address) => originOf(address, here))).toEqual([
+  const listeners = [{}, { port: 8090 }, { port: 8090, host: "[fd00::1]" }];
+  expect(listeners.map((address) => originOf(address, here))).toEqual([
     "https://hermod.example:8443",
     "https://hermod.example:8090",
     "https://[fd00::1]:8090",

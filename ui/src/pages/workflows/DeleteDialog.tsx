@@ -40,22 +40,22 @@ export function DeleteDialog({
     },
   });
   const problem = remove.error ? asProblem(remove.error) : undefined;
-  const held = problem?.status === 409 ? undeliveredCounts(problem.message) : undefined;
+  const undelivered = problem?.status === 409 ? undeliveredCounts(problem.message) : undefined;
   return (
     <Confirm
       title={text.title(id)}
-      submit={held ? text.discard : base.action.delete}
+      submit={undelivered ? text.discard : base.action.delete}
       danger
       pending={remove.isPending}
-      error={held ? undefined : remove.error}
-      onConfirm={() => remove.mutate(held !== undefined)}
+      error={undelivered ? undefined : remove.error}
+      onConfirm={() => remove.mutate(undelivered !== undefined)}
       onClose={onClose}
     >
       <Text size="sm">{text.text}</Text>
       {workflow.active && <Text size="sm">{text.running}</Text>}
-      {held && (
+      {undelivered && (
         <Text size="sm" fw={600} role="alert">
-          {text.holds(held.messages, held.dead)}
+          {text.holds(undelivered.messages, undelivered.dead)}
         </Text>
       )}
     </Confirm>

@@ -14,18 +14,18 @@ import { Readiness } from "./wizard/Readiness";
 
 /** Starts or stops a workflow after confirmation. */
 export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?: string }) {
-  const [asked, setAsked] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const [drain, setDrain] = useState(false);
   const client = useQueryClient();
   // The backlog is shown only in the confirmation dialog.
-  const metrics = useLive((live) => (asked ? live.metricsByWorkflow[workflow.id] : undefined));
+  const metrics = useLive((live) => (isConfirming ? live.metricsByWorkflow[workflow.id] : undefined));
   const { id, active } = workflow;
   const strings = active ? workflowText.stop : workflowText.start;
   const label = active ? base.action.stop : base.action.start;
   const change = useMutation({
     mutationFn: () => (active ? stopWorkflow(id, drain) : startWorkflow(id)),
     onSuccess: async () => {
-      setAsked(false);
+      setConfirming(false);
       notifications.show({ message: strings.done(id) });
       await Promise.all([
         client.invalidateQueries({ queryKey: ["workflows"] }),
@@ -46,19 +46,19 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
         onClick={() => {
           change.reset();
           setDrain(false);
-          setAsked(true);
+          setConfirming(true);
         }}
       >
         {label}
       </ActionButton>
-      {asked && (
+      {isConfirming && (
         <Confirm
           title={strings.title(id)}
           submit={label}
           pending={change.isPending}
           error={change.error}
           onConfirm={() => change.mutate()}
-          onClose={() => setAsked(false)}
+          onClose={() => setConfirming(false)}
         >
           <Text size="sm">{active ? workflowText.stop.text : workflowText.start.text(workflow.version)}</Text>
           {!active && <Readiness workflow={id} />}

@@ -86,14 +86,14 @@ export function TemplateDialog({
         return { id, refused: asProblem(error) };
       }
     },
-    onSuccess: async (made) => {
+    onSuccess: async (result) => {
       await client.invalidateQueries({ queryKey: ["workflows"] });
-      if (made.refused) return;
-      notifications.show({ message: text.made(made.id) });
-      await navigate({ to: "/workflows/$id", params: { id: made.id } });
+      if (result.refused) return;
+      notifications.show({ message: text.made(result.id) });
+      await navigate({ to: "/workflows/$id", params: { id: result.id } });
     },
   });
-  const made = make.data;
+  const result = make.data;
   return (
     <Modal
       opened
@@ -131,22 +131,22 @@ export function TemplateDialog({
             />
           )}
           {make.error && <ErrorAlert error={make.error} />}
-          {made?.refused && (
+          {result?.refused && (
             <>
               <Text size="sm">
-                {text.notStarted(made.id)}{" "}
-                <LinkAnchor to="/workflows/$id" params={{ id: made.id }}>
+                {text.notStarted(result.id)}{" "}
+                <LinkAnchor to="/workflows/$id" params={{ id: result.id }}>
                   {text.open}
                 </LinkAnchor>
               </Text>
-              <ErrorAlert error={made.refused} />
+              <ErrorAlert error={result.refused} />
             </>
           )}
           <Group justify="flex-end" gap="xs">
             <Button variant="default" onClick={onClose}>
               {base.action.cancel}
             </Button>
-            {!made && (
+            {!result && (
               <Button type="submit" loading={make.isPending}>
                 {text.go}
               </Button>

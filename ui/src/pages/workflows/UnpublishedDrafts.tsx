@@ -12,14 +12,14 @@ const text = workflowText.begun;
 export function UnpublishedDrafts() {
   const can = useCan()("listDrafts");
   const { data: drafts = [] } = useQuery({ ...draftsQuery, enabled: can });
-  const begun = drafts.filter((draft) => draft.base_version == null);
-  if (begun.length === 0) return null;
+  const unpublished = drafts.filter((draft) => draft.base_version == null);
+  if (unpublished.length === 0) return null;
   return (
     <Group gap="xs" component="section" aria-label={text.title} data-testid="begun">
       <Text size="sm" fw={600}>
         {text.title}:
       </Text>
-      {begun.map(({ workflow, changed_ms }) => (
+      {unpublished.map(({ workflow, changed_ms }) => (
         <Text key={workflow} size="sm">
           <LinkAnchor to="/workflows/$id/edit" params={{ id: workflow }}>
             {workflow}

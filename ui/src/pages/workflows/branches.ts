@@ -8,9 +8,13 @@ const field = { label: strings.webhookHttp.field, hint: strings.webhookHttp.fiel
 /** A webhook-to-HTTP workflow with an extra file sink, whose role depends on the template. */
 function withFile(workflow: Named, url: string, use: string) {
   const { id } = workflow;
-  const made = bundle(workflow, { type: "webhook", config: { path: id } }, { type: "http", config: { url } });
+  const created = bundle(
+    workflow,
+    { type: "webhook", config: { path: id } },
+    { type: "http", config: { url } },
+  );
   const file = { id: `${id}-${use}`, type: "file", config: { filename: `data/${id}-${use}.ndjson` } };
-  return { ...made, sinks: [...made.sinks, file], file: file.id };
+  return { ...created, sinks: [...created.sinks, file], file: file.id };
 }
 
 /** Templates with a secondary route. */

@@ -4,7 +4,7 @@ import { WIZARD_TEMPLATES, wizardBundle, withDefaults } from "./wizard/templates
 
 test("a template names its resources after the workflow and has a connected graph", () => {
   for (const template of TEMPLATES) {
-    const made = template.bundle({ id: "mine", name: "Mine, and big" }, "value") as {
+    const created = template.bundle({ id: "mine", name: "Mine, and big" }, "value") as {
       workflow: {
         id: string;
         name: string;
@@ -14,9 +14,9 @@ test("a template names its resources after the workflow and has a connected grap
       sources: { id: string }[];
       sinks: { id: string }[];
     };
-    expect([made.workflow.id, made.workflow.name]).toEqual(["mine", "Mine, and big"]);
-    const { nodes, edges } = made.workflow;
-    expect([nodes[0]?.ref_id, nodes.at(-1)?.ref_id]).toEqual([made.sources[0]?.id, made.sinks[0]?.id]);
+    expect([created.workflow.id, created.workflow.name]).toEqual(["mine", "Mine, and big"]);
+    const { nodes, edges } = created.workflow;
+    expect([nodes[0]?.ref_id, nodes.at(-1)?.ref_id]).toEqual([created.sources[0]?.id, created.sinks[0]?.id]);
     expect(edges.map((edge) => edge.source_id)).toEqual(nodes.slice(0, -1).map((node) => node.id));
     expect(edges.map((edge) => edge.target_id)).toEqual(nodes.slice(1).map((node) => node.id));
   }

@@ -41,8 +41,8 @@ export function bundle(
       id,
       ...(name === id ? {} : { name }),
       nodes,
-      edges: nodes.slice(1).map(({ id: to }, at) => {
-        const from = nodes[at]?.id ?? "";
+      edges: nodes.slice(1).map(({ id: to }, index) => {
+        const from = nodes[index]?.id ?? "";
         return { id: `${from}-${to}`, source_id: from, target_id: to };
       }),
     },

@@ -19,11 +19,11 @@ const FIELDS = new Map([
 
 /** Renders a step's form and captures its configuration. */
 function form(type: string) {
-  const told: { config?: JsonObject } = {};
+  const captured: { config?: JsonObject } = {};
   function Form() {
     const [node, setNode] = useState<GraphNode>({ id: "n", type });
     const configure = (_: string, config: JsonObject) => {
-      told.config = config;
+      captured.config = config;
       setNode({ ...node, config });
     };
     return (
@@ -44,36 +44,36 @@ function form(type: string) {
       <Form />
     </MantineProvider>,
   );
-  return told;
+  return captured;
 }
 
 const use = (path: string) => userEvent.click(screen.getByRole("button", { name: new RegExp(`^${path} `) }));
 
 test("a click builds a condition from the sample, and another updates it without losing input", async () => {
-  const told = form("filter");
+  const captured = form("filter");
   await use("status");
-  expect(told.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "paid" }] });
+  expect(captured.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "paid" }] });
   await userEvent.click(screen.getByLabelText(/^field/));
   await use("amount");
-  expect(told.config).toEqual({ conditions: [{ field: "amount", operator: "=", value: "12.50" }] });
+  expect(captured.config).toEqual({ conditions: [{ field: "amount", operator: "=", value: "12.50" }] });
   await userEvent.keyboard("100");
   await userEvent.click(screen.getByLabelText(/^field/));
   await use("status");
-  expect(told.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "100" }] });
+  expect(captured.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "100" }] });
 });
 
 test("in a mapping, a click sets the target name or copies a field as the value", async () => {
-  const told = form("mapping");
+  const captured = form("mapping");
   await use("amount");
   await userEvent.keyboard("7");
   await userEvent.clear(screen.getByLabelText("Value"));
   await use("customer.city");
-  expect(told.config).toEqual({ fields: { amount: "source.customer.city" } });
+  expect(captured.config).toEqual({ fields: { amount: "source.customer.city" } });
 });
 
 test("in a program, a click inserts the field at the cursor", async () => {
-  const told = form("mapping");
+  const captured = form("mapping");
   await userEvent.type(screen.getByRole("combobox", { name: "vrl" }), ".city = upcase(");
   await use("customer.city");
-  expect(told.config).toEqual({ vrl: ".city = upcase(.customer.city" });
+  expect(captured.config).toEqual({ vrl: ".city = upcase(.customer.city" });
 });

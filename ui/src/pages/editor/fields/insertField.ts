@@ -31,17 +31,17 @@ export function insertField(
   path: string,
   fields: ReadonlyMap<string, string>,
 ): void {
-  const place = placeIn(form, last);
-  if (!place) return;
-  const before = place.value;
-  const { takes } = place.dataset;
-  write(place, spelled(takes, path));
-  const at = /^(.*\/conditions\/\d+)\/field$/.exec(place.id)?.[1];
-  if (at !== undefined) compare(at, fields.get(before), fields.get(path));
+  const input = placeIn(form, last);
+  if (!input) return;
+  const before = input.value;
+  const { takes } = input.dataset;
+  write(input, spelled(takes, path));
+  const conditionPointer = /^(.*\/conditions\/\d+)\/field$/.exec(input.id)?.[1];
+  if (conditionPointer !== undefined) compare(conditionPointer, fields.get(before), fields.get(path));
   const inputs = [...form.querySelectorAll<Field>("input, textarea")];
-  const next = takes === "name" || at !== undefined ? inputs[inputs.indexOf(place) + 1] : place;
+  const next = takes === "name" || conditionPointer !== undefined ? inputs[inputs.indexOf(input) + 1] : input;
   next?.focus();
-  if (at !== undefined) next?.select();
+  if (conditionPointer !== undefined) next?.select();
 }
 
 const plain = (json: string | undefined) => (json === undefined ? "" : scalar(parseExact(json)));

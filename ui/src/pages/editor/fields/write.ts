@@ -6,15 +6,15 @@ type Input = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
 export function write(input: Input, text: string): void {
   if (input instanceof HTMLSelectElement) {
     Object.getOwnPropertyDescriptor(HTMLSelectElement.prototype, "value")?.set?.call(input, text);
-    tell(input, "change");
+    dispatch(input, "change");
     return;
   }
   const isWhole = input instanceof HTMLInputElement;
   const [from, to] = isWhole ? [0, input.value.length] : [input.selectionStart, input.selectionEnd];
   input.setRangeText(text, from, to, "end");
-  tell(input, "input");
+  dispatch(input, "input");
 }
 
 /** Flush the render, so that the next write builds on this one. */
-const tell = (input: Input, event: "change" | "input") =>
+const dispatch = (input: Input, event: "change" | "input") =>
   flushSync(() => input.dispatchEvent(new Event(event, { bubbles: true })));

@@ -16,14 +16,14 @@ const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
   ArrowDown: [0, STEP],
 };
 
-const widthOf = (wanted: number) => Math.min(WIDE, Math.max(NARROW, wanted));
+const widthOf = (requestedWidth: number) => Math.min(WIDE, Math.max(NARROW, requestedWidth));
 
 /** An editable note. Drag its bar to move it, or its border to resize it. */
 export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
   const { id, colour } = note;
   const [isActive, setActive] = useState(notes.fresh === id);
-  const move = useDrag((far) => notes.change(id, { x: note.x + far.x, y: note.y + far.y }));
-  const draw = useDrag((far) => notes.change(id, { width: widthOf(note.width + far.x) }));
+  const move = useDrag((offset) => notes.change(id, { x: note.x + offset.x, y: note.y + offset.y }));
+  const draw = useDrag((offset) => notes.change(id, { width: widthOf(note.width + offset.x) }));
   const [x, y] = [note.x + (move.far?.x ?? 0), note.y + (move.far?.y ?? 0)];
   const onKeyDown = (event: KeyboardEvent) => {
     const arrow = ARROWS[event.key];

@@ -8,16 +8,16 @@ export interface DragOffset {
 }
 
 /** Tracks a pointer drag and reports where it ends. */
-export function useDrag(onEnd: (far: DragOffset) => void) {
+export function useDrag(onEnd: (offset: DragOffset) => void) {
   const { getZoom } = useReactFlow();
   const from = useRef<DragOffset>(undefined);
-  const [far, setFar] = useState<DragOffset>();
+  const [offset, setOffset] = useState<DragOffset>();
   const farAt = ({ clientX, clientY }: PointerEvent, { x, y }: DragOffset): DragOffset => {
     const zoom = getZoom();
     return { x: (clientX - x) / zoom, y: (clientY - y) / zoom };
   };
   return {
-    far,
+    far: offset,
     handlers: {
       onPointerDown: (event: PointerEvent) => {
         if (event.button !== 0) return;
@@ -25,20 +25,20 @@ export function useDrag(onEnd: (far: DragOffset) => void) {
         from.current = { x: event.clientX, y: event.clientY };
       },
       onPointerMove: (event: PointerEvent) => {
-        if (from.current) setFar(farAt(event, from.current));
+        if (from.current) setOffset(farAt(event, from.current));
       },
       onPointerUp: (event: PointerEvent) => {
-        const began = from.current;
+        const start = from.current;
         from.current = undefined;
-        setFar(undefined);
-        if (!began) return;
-        const drawn = farAt(event, began);
+        setOffset(undefined);
+        if (!start) return;
+        const drawn = farAt(event, start);
         // Ignore jitter during a click.
         if (Math.hypot(drawn.x, drawn.y) > 2) onEnd(drawn);
       },
       onPointerCancel: () => {
         from.current = undefined;
-        setFar(undefined);
+        setOffset(undefined);
       },
     },
   };

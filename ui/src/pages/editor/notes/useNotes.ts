@@ -8,9 +8,9 @@ import { addNotes, belowAll, changeNote, removeNotes } from "../../../editor/not
 export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | null>) {
   const { edit } = draft.getState();
   /** The newly added note, which receives focus. */
-  const [fresh, setFresh] = useState<string>();
+  const [newNoteId, setNewNoteId] = useState<string>();
   return {
-    fresh,
+    fresh: newNoteId,
     /** Adds an empty note at the center of the viewport, or below everything if there is no canvas. */
     add: () => {
       const { x, y, width, height } = (
@@ -18,11 +18,11 @@ export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | nul
       ).getBoundingClientRect();
       const middle = canvas.current?.placeAt(x + width / 2, y + height / 3);
       edit((before) => {
-        const place = middle ? { x: middle.x - USUAL / 2, y: middle.y } : belowAll(before);
-        const note = { text: "", ...place, width: USUAL, colour: "yellow" } as const;
-        const grown = addNotes(before, [note]);
-        setFresh(grown.ids[0]);
-        return grown.document;
+        const position = middle ? { x: middle.x - USUAL / 2, y: middle.y } : belowAll(before);
+        const note = { text: "", ...position, width: USUAL, colour: "yellow" } as const;
+        const updated = addNotes(before, [note]);
+        setNewNoteId(updated.ids[0]);
+        return updated.document;
       });
     },
     /** Consecutive changes to the same `part`, such as keystrokes, are one undo step. */

@@ -17,11 +17,11 @@ const NotePapers = lazy(() =>
 
 /** The highlights encoded as a string, which changes only when a highlight does. */
 function tones(values: Values): string {
-  const told = [...values.nodes].flatMap(([id, { health }]): [string, Highlight][] => {
+  const highlights = [...values.nodes].flatMap(([id, { health }]): [string, Highlight][] => {
     if (health === "failed" || health === "stalled") return [[id, "bad"]];
     return health === "blocked" ? [[id, "blocked"]] : [];
   });
-  return JSON.stringify(told);
+  return JSON.stringify(highlights);
 }
 
 /** The graph with live metrics, or with only one message's path highlighted. */
@@ -40,15 +40,15 @@ export function LiveGraph({
   onOpen: (picked: GraphElement) => void;
   notes: Json | undefined;
 }) {
-  const told = useStore(store, tones);
+  const healthTones = useStore(store, tones);
   const nodeTone = useMemo(() => {
     if (path) {
       return (id: string): Highlight | undefined =>
         path.failed.has(id) ? "bad" : path.nodes.has(id) ? undefined : "blocked";
     }
-    const all = new Map(JSON.parse(told) as [string, Highlight][]);
+    const all = new Map(JSON.parse(healthTones) as [string, Highlight][]);
     return (id: string) => all.get(id);
-  }, [path, told]);
+  }, [path, healthTones]);
   const edgeTone = useMemo(
     () => path && ((id: string): Highlight | undefined => (path.edges.has(id) ? undefined : "blocked")),
     [path],

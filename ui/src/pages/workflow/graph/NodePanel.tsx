@@ -24,7 +24,7 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   const counted = status?.nodes?.find((each) => each.id === node.id);
   const sinkId = sinkIdOf(node);
   const sink = status?.sinks.find((each) => each.id === sinkId);
-  const trouble = node.type === "source" ? status?.source : sink;
+  const componentStatus = node.type === "source" ? status?.source : sink;
   const last = counted?.last_error;
   const facts: (readonly [string, ReactNode])[] = [
     [text.came, grouped(counted?.processed)],
@@ -38,10 +38,10 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
       </>,
     ]);
   }
-  if (trouble?.blocked != null) {
-    facts.push([text.reason, <ServerMessage key="reason">{trouble.blocked}</ServerMessage>]);
-    facts.push([text.since, <Ago key="since" ms={trouble.blocked_since_ms} />]);
-    facts.push([text.again, grouped(trouble.failures)]);
+  if (componentStatus?.blocked != null) {
+    facts.push([text.reason, <ServerMessage key="reason">{componentStatus.blocked}</ServerMessage>]);
+    facts.push([text.since, <Ago key="since" ms={componentStatus.blocked_since_ms} />]);
+    facts.push([text.again, grouped(componentStatus.failures)]);
   }
   if (sink) {
     facts.push([text.waiting, grouped(sink.backlog)]);

@@ -42,11 +42,11 @@ function taking({ rate: perSecond, waiting = 0 }: EdgeValue): string {
 }
 
 function Wire({ id }: { id: string }) {
-  const said = useEdgeText(id, taking);
-  if (said === undefined) return null;
+  const label = useEdgeText(id, taking);
+  if (label === undefined) return null;
   return (
     <span className={classes["wire"]} data-testid={`edge-${id}`}>
-      {said}
+      {label}
     </span>
   );
 }

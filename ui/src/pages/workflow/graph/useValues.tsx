@@ -42,8 +42,8 @@ export function Feed({
   const metrics = useLive((live) => live.metricsByWorkflow[id]);
   const nowMs = useNow();
   useEffect(() => {
-    const heard = { active, status: metrics?.status ?? status, metrics, nowMs };
-    store.setState((before) => reuseValues(before, valuesOf(shape, heard)), true);
+    const input = { active, status: metrics?.status ?? status, metrics, nowMs };
+    store.setState((before) => reuseValues(before, valuesOf(shape, input)), true);
   }, [store, shape, active, status, metrics, nowMs]);
   return null;
 }
@@ -54,9 +54,9 @@ export function useNodeValue(id: string): NodeValue | undefined {
 }
 
 /** An edge's label. Rates fluctuate constantly, so it re-renders only when the text changes. */
-export function useEdgeText(id: string, say: (value: EdgeValue) => string): string | undefined {
+export function useEdgeText(id: string, format: (value: EdgeValue) => string): string | undefined {
   return useStore(use(ValuesContext), ({ edges }) => {
     const value = edges.get(id);
-    return value && say(value);
+    return value && format(value);
   });
 }

@@ -43,19 +43,19 @@ function shown(now: Status, before?: Status): Values {
 }
 
 const standings = (values: Values) => [...values.nodes.values()].map((node) => node.health);
-const away = { blocked: "connection refused", blocked_since_ms: AT - 60_000 };
+const outage = { blocked: "connection refused", blocked_since_ms: AT - 60_000 };
 
 describe("failing and blocked steps (D10)", () => {
   test("marks a failing sink while the others keep running", () => {
     const values = shown(
-      status({ sinks: [sink("orders-file", { ...away, backlog: 12 }), sink("orders-http")] }),
+      status({ sinks: [sink("orders-file", { ...outage, backlog: 12 }), sink("orders-http")] }),
     );
     expect(standings(values)).toEqual(["running", "running", "stalled", "running"]);
     expect(values.edges.get("map-file")?.waiting).toBe(12);
   });
 
   test("steps after a failing source are blocked, unless messages are still in flight", () => {
-    const source = { id: "hook", type: "webhook", ...away };
+    const source = { id: "hook", type: "webhook", ...outage };
     const still = [sink("orders-file"), sink("orders-http", { backlog: 3 })];
     expect(standings(shown(status({ source, sinks: still })))).toEqual([
       "stalled",
@@ -81,7 +81,7 @@ describe("failing and blocked steps (D10)", () => {
   });
 
   test("in a failed workflow, only the cause is marked as failed", () => {
-    const ended = status({ state: "failed", sinks: [sink("orders-file", away), sink("orders-http")] });
+    const ended = status({ state: "failed", sinks: [sink("orders-file", outage), sink("orders-http")] });
     expect(standings(shown(ended))).toEqual(["stopped", "stopped", "failed", "stopped"]);
   });
 });

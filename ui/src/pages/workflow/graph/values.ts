@@ -37,8 +37,8 @@ export function shapeOf(graph: Graph): IndexedGraph {
   const leaving = new Map<string, GraphEdge[]>();
   const entering = new Map<string, GraphEdge[]>();
   const add = (to: Map<string, GraphEdge[]>, node: string, edge: GraphEdge) => {
-    const known = to.get(node);
-    if (known) known.push(edge);
+    const existing = to.get(node);
+    if (existing) existing.push(edge);
     else to.set(node, [edge]);
   };
   for (const edge of graph.edges) {
@@ -54,34 +54,35 @@ export interface LiveInput extends HealthInput {
 }
 
 /** Computes the live values of each step and edge. */
-export function valuesOf({ graph, leaving, entering }: IndexedGraph, heard: LiveInput): Values {
-  const { status, metrics, nowMs } = heard;
-  const whole = healthOf(heard);
+export function valuesOf({ graph, leaving, entering }: IndexedGraph, input: LiveInput): Values {
+  const { status, metrics, nowMs } = input;
+  const whole = healthOf(input);
   const sinks = new Map(status?.sinks.map((sink) => [sink.id, sink]));
   const sinkOf = (node: GraphNode) => sinks.get(sinkIdOf(node) ?? "");
   const passes = (id: string) =>
     (leaving.get(id) ?? []).some((edge) => (metrics?.edgeRates[edge.id] ?? 0) > 0);
 
-  const troubles = new Map<string, Health>();
+  const unhealthy = new Map<string, Health>();
   for (const node of graph.nodes) {
-    const trouble = node.type === "source" ? status?.source : sinkOf(node);
-    if (trouble?.blocked != null) {
-      const kind = status?.state === "failed" ? "failed" : failureHealth(trouble.blocked_since_ms, nowMs);
-      troubles.set(node.id, kind);
+    const componentStatus = node.type === "source" ? status?.source : sinkOf(node);
+    if (componentStatus?.blocked != null) {
+      const kind =
+        status?.state === "failed" ? "failed" : failureHealth(componentStatus.blocked_since_ms, nowMs);
+      unhealthy.set(node.id, kind);
       // If every incoming message fails, nothing flows downstream.
     } else if (node.type !== "sink" && (metrics?.errorRates[node.id] ?? 0) > 0 && !passes(node.id)) {
-      troubles.set(node.id, "failed");
+      unhealthy.set(node.id, "failed");
     }
   }
 
-  const reached = reachable({ graph, leaving, entering }, troubles);
+  const reached = reachable({ graph, leaving, entering }, unhealthy);
   const counted = new Map(status?.nodes?.map((node) => [node.id, node]));
   const nodes = new Map<string, NodeValue>();
   for (const node of graph.nodes) {
     const { id } = node;
     const waiting = sinkOf(node)?.backlog;
     nodes.set(id, {
-      health: troubles.get(id) ?? calm(whole, reached.has(id) || (waiting ?? 0) > 0),
+      health: unhealthy.get(id) ?? calm(whole, reached.has(id) || (waiting ?? 0) > 0),
       errors: counted.get(id)?.errors ?? 0,
       waiting,
     });
@@ -114,13 +115,13 @@ function calm(whole: Health, isReached: boolean): Health {
 /** The steps that are still reachable when failing steps emit nothing. */
 function reachable(
   { graph, leaving }: IndexedGraph,
-  troubles: ReadonlyMap<string, Health>,
+  unhealthy: ReadonlyMap<string, Health>,
 ): ReadonlySet<string> {
   const open = graph.nodes.filter((node) => node.type === "source").map((node) => node.id);
   const found = new Set(open);
-  for (let at = open.pop(); at !== undefined; at = open.pop()) {
-    if (troubles.has(at)) continue;
-    for (const { target_id: to } of leaving.get(at) ?? []) {
+  for (let nodeId = open.pop(); nodeId !== undefined; nodeId = open.pop()) {
+    if (unhealthy.has(nodeId)) continue;
+    for (const { target_id: to } of leaving.get(nodeId) ?? []) {
       if (found.has(to)) continue;
       found.add(to);
       open.push(to);
@@ -136,10 +137,10 @@ function kept<T extends object>(
   let isSame = before.size === now.size;
   const all = new Map<string, T>();
   for (const [id, value] of now) {
-    const known = before.get(id);
-    const stays = known !== undefined && sameMembers(known, value);
-    isSame &&= stays;
-    all.set(id, stays ? known : value);
+    const previous = before.get(id);
+    const isUnchanged = previous !== undefined && sameMembers(previous, value);
+    isSame &&= isUnchanged;
+    all.set(id, isUnchanged ? previous : value);
   }
   return isSame ? before : all;
 }

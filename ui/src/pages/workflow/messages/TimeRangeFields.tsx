@@ -53,12 +53,12 @@ function TimeField({
   const [isWrong, setWrong] = useState(false);
   const take = () => {
     if (typed === undefined) return;
-    const given = parseTime(typed, zone);
-    const isTime = given !== undefined || typed.trim() === "";
+    const parsed = parseTime(typed, zone);
+    const isTime = parsed !== undefined || typed.trim() === "";
     setWrong(!isTime);
     if (!isTime) return;
     setTyped(undefined);
-    onChange(given);
+    onChange(parsed);
   };
   return (
     <TextInput

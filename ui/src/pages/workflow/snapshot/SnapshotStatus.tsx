@@ -23,17 +23,17 @@ const text = databaseText.copying;
 /** A CDC source's status, snapshot progress and re-snapshot action. */
 export function SnapshotStatus({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
   const source = graph.nodes.find((node) => node.type === "source")?.ref_id ?? "";
-  const held = useQuery({ ...connectionQuery("sources", source), enabled: source !== "" });
+  const sourceQuery = useQuery({ ...connectionQuery("sources", source), enabled: source !== "" });
   const metrics = useLive((live) => live.metricsByWorkflow[workflow.id]);
   const [isAsked, setAsked] = useState(false);
-  const type = held.data && scalar(member(held.data.document, "type"));
+  const type = sourceQuery.data && scalar(member(sourceQuery.data.document, "type"));
   const { data: connector } = useQuery({ ...connectorQuery("source", type ?? ""), enabled: Boolean(type) });
   const copies = (connector?.schema as Schema | undefined)?.properties?.["snapshot"] !== undefined;
   const status = metrics?.status ?? workflow.status;
   if (!copies || !workflow.active || status?.state !== "running") return null;
   // Use the node's clock, which also recorded the snapshot's start.
   const report = reportOf(status.source?.report, status.at_ms);
-  const tables = member(member(held.data?.document, "config"), "tables");
+  const tables = member(member(sourceQuery.data?.document, "config"), "tables");
   return (
     <Paper withBorder p="sm" component="section" aria-label={databaseText.source.title} data-testid="copying">
       <Group justify="space-between" align="flex-start" gap="xs">
@@ -73,7 +73,7 @@ export function SnapshotStatus({ workflow, graph }: { workflow: Workflow; graph:
 function Bar({ progress }: { progress: Far }) {
   const { rowsDone, rows, tablesDone, tables, share, leftMs } = progress;
   const percent = share === undefined ? undefined : Math.floor(share * 100);
-  const said = [
+  const parts = [
     percent === undefined ? "" : `${percent} %`,
     text.rows(grouped(rowsDone), grouped(rows)),
     text.tables(tablesDone, tables),
@@ -83,7 +83,7 @@ function Bar({ progress }: { progress: Far }) {
     <Stack gap={4} mt="xs">
       <Progress value={percent ?? 100} animated={percent === undefined} aria-label={text.bar} />
       <Text size="sm" c="dimmed">
-        {said.filter(Boolean).join(" · ")}
+        {parts.filter(Boolean).join(" · ")}
       </Text>
     </Stack>
   );

@@ -37,16 +37,16 @@ const textOf = (value: unknown) => (typeof value === "string" && value !== "" ? 
 const numberOf = (value: unknown) => (typeof value === "number" ? value : 0);
 
 /** Parses a source's report; `undefined` for connectors that provide none. */
-export function reportOf(given: unknown, nowMs: number): Report | undefined {
-  if (!isMembers(given)) return undefined;
-  const gauges = Array.isArray(given["gauges"]) ? given["gauges"].filter(isMembers) : [];
+export function reportOf(raw: unknown, nowMs: number): Report | undefined {
+  if (!isMembers(raw)) return undefined;
+  const gauges = Array.isArray(raw["gauges"]) ? raw["gauges"].filter(isMembers) : [];
   return {
-    phase: textOf(given["phase"]) ?? "",
-    warning: textOf(given["warning"]),
-    progress: isMembers(given["snapshot"]) ? progressOf(given["snapshot"], nowMs) : undefined,
+    phase: textOf(raw["phase"]) ?? "",
+    warning: textOf(raw["warning"]),
+    progress: isMembers(raw["snapshot"]) ? progressOf(raw["snapshot"], nowMs) : undefined,
     figures: gauges.flatMap((gauge) => {
-      const known = GAUGES[textOf(gauge["name"]) ?? ""];
-      return known ? [known(numberOf(gauge["value"]))] : [];
+      const formatGauge = GAUGES[textOf(gauge["name"]) ?? ""];
+      return formatGauge ? [formatGauge(numberOf(gauge["value"]))] : [];
     }),
   };
 }

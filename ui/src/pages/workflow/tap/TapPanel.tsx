@@ -68,12 +68,14 @@ export function TapPanel({
 function TapRate({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
   const now = useNow();
   const [openedMs] = useState(now);
-  const told = rates(tap, now);
+  const currentRates = rates(tap, now);
   const silentMs = now - (tap.lastMs ?? openedMs);
   const lines = !isOpen
     ? [text.opening]
     : [
-        told && told.seen > 0 ? text.rates(count(Math.round(told.shown)), rate(told.seen)) : "",
+        currentRates && currentRates.seen > 0
+          ? text.rates(count(Math.round(currentRates.shown)), rate(currentRates.seen))
+          : "",
         silentMs > 5_000 ? text.nothing(span(silentMs)) : tap.lastMs === undefined ? text.listening : "",
         tap.dropped > 0 ? text.dropped(count(tap.dropped)) : "",
       ];

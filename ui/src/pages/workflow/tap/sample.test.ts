@@ -8,7 +8,7 @@ const row = (seq: number): Row => ({
   at_ms: seq,
   message: { id: `m${seq}`, operation: "event", payload: "{}" },
 });
-const rows = (from: number, count: number) => Array.from({ length: count }, (_, at) => row(from + at));
+const rows = (from: number, count: number) => Array.from({ length: count }, (_, index) => row(from + index));
 const numbers = (all: readonly Row[]) => all.map((each) => each.seq);
 
 describe("live tap", () => {

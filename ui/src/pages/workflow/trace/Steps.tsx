@@ -15,8 +15,8 @@ export function Steps({ trace }: { trace: Schemas["Trace"] }) {
   return (
     <>
       <List type="ordered" size="sm" spacing="xs" styles={{ itemWrapper: { display: "inline" } }}>
-        {trace.steps.map((step, at) => (
-          <List.Item key={at} data-step={step.node} data-outcome={step.outcome}>
+        {trace.steps.map((step, index) => (
+          <List.Item key={index} data-step={step.node} data-outcome={step.outcome}>
             <Step step={step} />
           </List.Item>
         ))}
@@ -32,12 +32,12 @@ function Step({ step }: { step: TraceStep }) {
   const [output] = outputs;
   const branches = outputs.flatMap((each) => each.branch ?? []);
   const isOver = output !== undefined && outputs.every(({ edge }) => edge == null);
-  const did = differs === undefined ? text.rewritten : text.changed(differs.length);
+  const outcomeText = differs === undefined ? text.rewritten : text.changed(differs.length);
   return (
     <>
       <b>{node}</b> <Text span size="xs" c="dimmed">{`${type} `}</Text>
       {text.outcome[isOver ? "ended" : outcome]}
-      {outcome === "passed" && `, ${did}`}
+      {outcome === "passed" && `, ${outcomeText}`}
       {branches.length > 0 && ` (${[...new Set(branches)].join(", ")})`}
       {error && (
         <Text size="sm" fw={600}>

@@ -40,10 +40,10 @@ export function DeadLetterTrace({ id, graph, node, seq, onPath }: Props & { node
  * A message rejected by a sink is stored as the sink received it. That equals the original only if no
  * upstream step modifies it.
  */
-function followedOf(letter: DeadLetter, graph: Graph): TracedMessage | undefined {
-  const message = viewOf(letter);
+function followedOf(deadLetter: DeadLetter, graph: Graph): TracedMessage | undefined {
+  const message = viewOf(deadLetter);
   if (!message) return undefined;
-  const { at, id } = letter.origin;
+  const { at, id } = deadLetter.origin;
   const sink = graph.nodes.find((node) => node.type === "sink" && node.ref_id === id);
   const isAsItCame = at === "node" || (sink !== undefined && isUnchangedAt(graph, sink.id));
   return { message, entered: isAsItCame ? message : undefined };
@@ -61,10 +61,10 @@ export function TraceById({ id, graph, message, onPath }: Props & { message: str
             <DeadLetterTrace id={id} graph={graph} node={latest.node} seq={latest.seq} onPath={onPath} />
           );
         }
-        const away = unresponsiveNodes(page);
+        const unresponsive = unresponsiveNodes(page);
         return (
           <Empty title={text.none}>
-            {text.noneHint} {away.length > 0 && text.silent(away.join(", "))}
+            {text.noneHint} {unresponsive.length > 0 && text.silent(unresponsive.join(", "))}
           </Empty>
         );
       }}

@@ -12,7 +12,7 @@ const status: Status = {
   sinks: [sink("file", 8), sink("http", 5), sink("archive", 9)],
   at_ms: 0,
 };
-const letter: DeadLetter = {
+const deadLetter: DeadLetter = {
   node: "n1",
   seq: 3,
   message_id: "m7",
@@ -66,17 +66,17 @@ const trace: Schemas["Trace"] = {
   more: false,
 };
 
-const known = (more: Partial<DeliveryEvidence>) =>
+const deliveriesWith = (more: Partial<DeliveryEvidence>) =>
   deliveries({ status, seq: 7, trace, graph, letters: [], ...more });
-const kinds = (more: Partial<DeliveryEvidence>) => known(more).map((each) => each.kind);
+const kinds = (more: Partial<DeliveryEvidence>) => deliveriesWith(more).map((each) => each.kind);
 
 test("each sink's status comes from its own cursor (D1)", () => {
   expect(kinds({})).toEqual(["delivered", "waits", "filtered"]);
-  expect(known({})[1]).toEqual({ sink: "http", kind: "waits", before: 2 });
+  expect(deliveriesWith({})[1]).toEqual({ sink: "http", kind: "waits", before: 2 });
 });
 
 test("a cursor past a filtered message is not a delivery, and the filter is named", () => {
-  expect(known({})[2]).toEqual({
+  expect(deliveriesWith({})[2]).toEqual({
     sink: "archive",
     kind: "filtered",
     by: { node: "large", branch: "true", goesOn: true },
@@ -87,7 +87,7 @@ test("a cursor past a filtered message is not a delivery, and the filter is name
     edges: [edge("in", "real"), edge("real", "to-file")],
   };
   const dropped = { steps: [step("in", "source"), real], sinks: [], more: false };
-  const [file] = known({ graph: filtered, trace: dropped });
+  const [file] = deliveriesWith({ graph: filtered, trace: dropped });
   expect(file).toMatchObject({ kind: "filtered", by: { node: "real", branch: undefined } });
 });
 
@@ -96,11 +96,15 @@ test("a message ends at a condition whose branch is not connected", () => {
   const ended = { ...large, outputs: [{ branch: "true", message }] };
   const way = { ...trace, steps: [step("in", "source"), ended], sinks: ["file"] };
   const by = { node: "large", branch: "true", goesOn: false };
-  expect(known({ graph: missing, trace: way })[2]).toEqual({ sink: "archive", kind: "filtered", by });
+  expect(deliveriesWith({ graph: missing, trace: way })[2]).toEqual({
+    sink: "archive",
+    kind: "filtered",
+    by,
+  });
 });
 
 test("a cursor past a dead letter is not a delivery (I3)", () => {
-  expect(kinds({ letters: [letter] })).toEqual(["dead", "waits", "filtered"]);
+  expect(kinds({ letters: [deadLetter] })).toEqual(["dead", "waits", "filtered"]);
   // A failing step creates a dead letter. Until that exists, the outcome is unknown.
   const failed = { ...trace, steps: [step("large", "condition", { outcome: "failed" })], sinks: [] };
   expect(kinds({ trace: failed })).toEqual(["unknown", "waits", "unknown"]);
@@ -116,12 +120,17 @@ test("an unknown status is not guessed", () => {
 test("a message has one overall outcome and a count of delivered sinks", () => {
   const done = { ...status, sinks: status.sinks.map((each) => ({ ...each, next: 9 })) };
   const by = ["large"];
-  expect(overallOutcome(known({}))).toEqual({ kind: "waits", delivered: 1, meant: 2, by });
-  expect(overallOutcome(known({ status: done }))).toEqual({ kind: "delivered", delivered: 2, meant: 2, by });
-  const dead = known({ status: done, letters: [letter] });
+  expect(overallOutcome(deliveriesWith({}))).toEqual({ kind: "waits", delivered: 1, meant: 2, by });
+  expect(overallOutcome(deliveriesWith({ status: done }))).toEqual({
+    kind: "delivered",
+    delivered: 2,
+    meant: 2,
+    by,
+  });
+  const dead = deliveriesWith({ status: done, letters: [deadLetter] });
   expect(overallOutcome(dead)).toEqual({ kind: "dead", delivered: 1, meant: 2, by });
   const nowhere = { ...trace, steps: [{ ...large, outputs: [] }], sinks: [] };
-  expect(overallOutcome(known({ trace: nowhere }))).toMatchObject({
+  expect(overallOutcome(deliveriesWith({ trace: nowhere }))).toMatchObject({
     kind: "filtered",
     delivered: 0,
     meant: 0,

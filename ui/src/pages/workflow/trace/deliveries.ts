@@ -52,8 +52,8 @@ function parting(graph: Graph, trace: Schemas["Trace"], sink: string): Divergenc
 /** Determines a message's status at each sink. */
 export function deliveries({ status, seq, trace, graph, letters }: DeliveryEvidence): Delivery[] {
   return (status?.sinks ?? []).map(({ id: sink, next }): Delivery => {
-    const letter = letters?.find((each) => each.sinks.includes(sink));
-    if (letter) return { sink, kind: "dead", letter };
+    const deadLetter = letters?.find((each) => each.sinks.includes(sink));
+    if (deadLetter) return { sink, kind: "dead", letter: deadLetter };
     const isMeant = trace?.sinks.includes(sink);
     const hasFailed = trace?.steps.some((step) => step.outcome === "failed") === true;
     // A failing step creates a dead letter. Until that exists, the outcome is unknown.
@@ -81,9 +81,9 @@ const WORST = ["dead", "waits", "unknown", "delivered"] as const;
 /** Summarizes the deliveries; `undefined` if no sink is known. */
 export function overallOutcome(all: readonly Delivery[]): OverallOutcome | undefined {
   if (all.length === 0) return undefined;
-  const meant = all.filter((each) => each.kind !== "filtered");
-  const kind = WORST.find((each) => meant.some((delivery) => delivery.kind === each)) ?? "filtered";
-  const delivered = meant.filter((each) => each.kind === "delivered").length;
+  const unfiltered = all.filter((each) => each.kind !== "filtered");
+  const kind = WORST.find((each) => unfiltered.some((delivery) => delivery.kind === each)) ?? "filtered";
+  const delivered = unfiltered.filter((each) => each.kind === "delivered").length;
   const by = all.flatMap((each) => (each.kind === "filtered" && each.by ? [each.by.node] : []));
-  return { kind, delivered, meant: meant.length, by: [...new Set(by)] };
+  return { kind, delivered, meant: unfiltered.length, by: [...new Set(by)] };
 }

@@ -45,9 +45,9 @@ export function isUnchangedAt(
 ): boolean {
   const open = [node];
   const seen = new Set(open);
-  for (let at = open.pop(); at !== undefined; at = open.pop()) {
+  for (let nodeId = open.pop(); nodeId !== undefined; nodeId = open.pop()) {
     for (const { source_id: from, target_id: to } of graph.edges) {
-      if (to !== at || seen.has(from)) continue;
+      if (to !== nodeId || seen.has(from)) continue;
       if (graph.nodes.some((each) => each.id === from && writes(each))) return false;
       seen.add(from);
       open.push(from);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { DeadLetter } from "../../../api/deadLetters";
 import { sampleOf, viewOf } from "./sample";
 
-const letter: DeadLetter = {
+const deadLetter: DeadLetter = {
   node: "n1",
   seq: 3,
   message_id: "m1",
@@ -24,11 +24,11 @@ test("a dead letter's payload is traced unchanged (D13)", () => {
     payload: { b: 9007199254740992 },
     metadata: { path: "in" },
   };
-  const view = viewOf({ ...letter, message, content: { payload } });
+  const view = viewOf({ ...deadLetter, message, content: { payload } });
   expect(view).toEqual({ id: "m1", operation: "update", key: "7", metadata: { path: "in" }, payload });
   expect(view && sampleOf({ ...view, at_ms: 5, truncated: 1 })).toEqual(view);
 });
 
 test("a dead letter without a message cannot be traced", () => {
-  expect(viewOf(letter)).toBeUndefined();
+  expect(viewOf(deadLetter)).toBeUndefined();
 });

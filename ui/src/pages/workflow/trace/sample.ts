@@ -9,9 +9,9 @@ const HAPPENED = ["event", "create", "update", "delete", "snapshot"] as const;
 /** Converts a message to a trace input, without its ingest time. */
 export function sampleOf(message: MessageView): Sample {
   const { id, payload, encoding, key, operation, database, schema, table, metadata } = message;
-  const given = { encoding, key, operation, database, schema, table, metadata };
-  const said = Object.fromEntries(Object.entries(given).filter(([, value]) => value != null));
-  return { id, payload, ...said };
+  const fields = { encoding, key, operation, database, schema, table, metadata };
+  const presentFields = Object.fromEntries(Object.entries(fields).filter(([, value]) => value != null));
+  return { id, payload, ...presentFields };
 }
 
 /** The entries whose values are strings. */
@@ -25,12 +25,12 @@ function textsOf(members: Iterable<[string, unknown]>, names?: readonly string[]
 /** A dead letter's message, with its payload text unchanged (D13). */
 export function viewOf({ message, content, message_id: id }: DeadLetter): MessageView | undefined {
   if (!content || typeof message !== "object" || message === null) return undefined;
-  const said = new Map<string, unknown>(Object.entries(message));
-  const key = textsOf(said, ["key", "database", "schema", "table"]);
-  const metadata = textsOf(Object.entries(said.get("metadata") ?? {}));
+  const fields = new Map<string, unknown>(Object.entries(message));
+  const key = textsOf(fields, ["key", "database", "schema", "table"]);
+  const metadata = textsOf(Object.entries(fields.get("metadata") ?? {}));
   return {
     id,
-    operation: HAPPENED.find((each) => each === said.get("operation")) ?? "event",
+    operation: HAPPENED.find((each) => each === fields.get("operation")) ?? "event",
     ...key,
     ...(Object.keys(metadata).length > 0 ? { metadata } : {}),
     payload: content.payload,

@@ -40,20 +40,20 @@ export function useMessageTrace(id: string, { message, entered, place }: TracedM
     ...traceQuery(id, version ?? 0, document ?? "", sampleOf(entered ?? message)),
     enabled: document !== undefined && isWhole,
   });
-  const letters = useQuery({
+  const deadLetters = useQuery({
     ...lettersQuery(id, { message: message.id, closed: true }, { limit: 100 }),
     // An unreachable sink may still reject it later.
     refetchInterval: 5_000,
   });
-  const isKnown = letters.data?.nodes.every((node) => node.answered) === true;
+  const isKnown = deadLetters.data?.nodes.every((node) => node.answered) === true;
   // Sequence numbers from another run may refer to another node's log.
   const seq = place && place.epoch === status?.epoch ? place.seq : undefined;
-  const known = deliveries({
+  const sinkDeliveries = deliveries({
     status,
     seq,
     trace: trace.data,
     graph,
-    letters: isKnown ? letters.data?.data : undefined,
+    letters: isKnown ? deadLetters.data?.data : undefined,
   });
-  return { version, isWhole, trace, seq, known };
+  return { version, isWhole, trace, seq, known: sinkDeliveries };
 }

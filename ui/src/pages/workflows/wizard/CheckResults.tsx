@@ -8,10 +8,10 @@ import { workflowText } from "../../../text/workflows";
 const text = workflowText.template;
 
 /** Informational findings do not block the start. */
-const told = (probe: Probe) => (probe.findings ?? []).filter((finding) => finding.weight !== "note");
+const findingsOf = (probe: Probe) => (probe.findings ?? []).filter((finding) => finding.weight !== "note");
 
 /** Whether the user must review a test result before starting. */
-export const needsReview = (probe: Probe) => !probe.ok || told(probe).length > 0;
+export const needsReview = (probe: Probe) => !probe.ok || findingsOf(probe).length > 0;
 
 /** The errors and warnings from testing the source and sink. */
 export function CheckResults({
@@ -26,13 +26,13 @@ export function CheckResults({
 }) {
   const works = source.ok && sink?.ok !== false;
   const ends = [[text.needs.source, source] as const, ...(sink ? [[text.needs.sink, sink] as const] : [])];
-  const place = useRef<HTMLDivElement>(null);
+  const containerRef = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (isNext) place.current?.focus();
+    if (isNext) containerRef.current?.focus();
   }, [isNext]);
   return (
     <Alert
-      ref={place}
+      ref={containerRef}
       tabIndex={-1}
       color={works ? "yellow" : "red"}
       role={works ? "status" : "alert"}
@@ -47,8 +47,8 @@ export function CheckResults({
               <Text size="sm" fw={600} mb={4}>
                 {title}
               </Text>
-              {told(probe).length > 0 ? (
-                <Findings findings={told(probe)} />
+              {findingsOf(probe).length > 0 ? (
+                <Findings findings={findingsOf(probe)} />
               ) : (
                 <Text size="sm" style={{ overflowWrap: "anywhere" }}>
                   <ServerMessage>{probe.message ?? probe.step}</ServerMessage>

@@ -46,7 +46,7 @@ export function ConnectorForm({
       <HostField
         {...props}
         isFirst={side === "sources"}
-        onAddress={(said) => onChange({ ...value, config: { ...value.config, ...said } })}
+        onAddress={(addressFields) => onChange({ ...value, config: { ...value.config, ...addressFields } })}
       />
     ),
   };

@@ -8,7 +8,7 @@ interface Props extends FieldProps {
   /** Whether the input is focused when the form opens. */
   readonly isFirst: boolean;
   /** Receives the settings parsed from a URL, for the sibling fields. */
-  readonly onAddress: (said: JsonObject) => void;
+  readonly onAddress: (addressFields: JsonObject) => void;
 }
 
 /** A database host input. A full URL is split into the other fields on blur. */
@@ -16,8 +16,8 @@ export function HostField({ isFirst, onAddress, ...props }: Props) {
   const { props: input } = useInput(props);
   const value = scalar(props.value);
   const spread = () => {
-    const said = addressOf(value);
-    if (said) onAddress(said);
+    const addressFields = addressOf(value);
+    if (addressFields) onAddress(addressFields);
   };
   return (
     <TextInput

@@ -13,8 +13,8 @@ const text = workflowText.template;
 
 /** The workflow's source, if it is a CDC source with database prerequisites. */
 function useDatabase(workflow: string): string | undefined {
-  const { data: held } = useQuery(workflowQuery(workflow));
-  const source = held && graphOf(held.document).nodes.find((node) => node.type === "source")?.ref_id;
+  const { data: loaded } = useQuery(workflowQuery(workflow));
+  const source = loaded && graphOf(loaded.document).nodes.find((node) => node.type === "source")?.ref_id;
   const { data } = useQuery({ ...connectionQuery("sources", source ?? ""), enabled: source !== undefined });
   const { data: connectors = [] } = useQuery(connectorsQuery);
   const type = scalar(member(data?.document, "type"));

@@ -76,7 +76,7 @@ export function TemplateWizard({
   const check = useMutation({
     mutationFn: async (): Promise<CheckResult> => {
       const refused: { side: Side; error: unknown }[] = [];
-      const ask = async (side: Side, end: ConfiguredConnector) => {
+      const testEndpoint = async (side: Side, end: ConfiguredConnector) => {
         try {
           return await testConnection(side, { ...end });
         } catch (error) {
@@ -84,7 +84,7 @@ export function TemplateWizard({
           return undefined;
         }
       };
-      const probes = await Promise.all([ask("sources", source), ask("sinks", sink)]);
+      const probes = await Promise.all([testEndpoint("sources", source), testEndpoint("sinks", sink)]);
       return { source: probes[0], sink: probes[1], refused, of: whole };
     },
     onSuccess: (found) => {
@@ -101,19 +101,19 @@ export function TemplateWizard({
         return { id, refused: asProblem(error) };
       }
     },
-    onSuccess: async (made) => {
+    onSuccess: async (result) => {
       await Promise.all(
         ["workflows", "sources", "sinks"].map((key) => client.invalidateQueries({ queryKey: [key] })),
       );
-      if (made.refused) return;
-      notifications.show({ message: text.made(made.id) });
-      await navigate({ to: "/workflows/$id", params: { id: made.id } });
+      if (result.refused) return;
+      notifications.show({ message: text.made(result.id) });
+      await navigate({ to: "/workflows/$id", params: { id: result.id } });
     },
   });
   const checked = check.data?.of === whole ? check.data : undefined;
   const works = checked?.source?.ok === true && checked.sink?.ok === true;
   const problems = problemsOf(checked);
-  const made = make.data;
+  const result = make.data;
   return (
     <Modal
       // Open only once the fields exist, so that the first one receives focus.
@@ -170,26 +170,26 @@ export function TemplateWizard({
             .map(({ side, error }) => (
               <ErrorAlert key={side} error={error} />
             ))}
-          {checked?.source && checked.sink && !made && [checked.source, checked.sink].some(needsReview) && (
+          {checked?.source && checked.sink && !result && [checked.source, checked.sink].some(needsReview) && (
             <CheckResults source={checked.source} sink={checked.sink} isNext />
           )}
           {make.error && <ErrorAlert error={make.error} />}
-          {made?.refused && (
+          {result?.refused && (
             <>
               <Text size="sm">
-                {text.notStarted(made.id)}{" "}
-                <LinkAnchor to="/workflows/$id" params={{ id: made.id }}>
+                {text.notStarted(result.id)}{" "}
+                <LinkAnchor to="/workflows/$id" params={{ id: result.id }}>
                   {text.open}
                 </LinkAnchor>
               </Text>
-              <ErrorAlert error={made.refused} />
+              <ErrorAlert error={result.refused} />
             </>
           )}
           <Group justify="flex-end" gap="xs">
             <Button variant="default" onClick={onClose}>
               {base.action.cancel}
             </Button>
-            {!made && (
+            {!result && (
               <Button type="submit" loading={check.isPending || make.isPending}>
                 {works ? text.anyway : text.check}
               </Button>

@@ -3,8 +3,8 @@ import { printExact } from "../../../format/exact";
 import { addressOf } from "./address";
 
 const read = (typed: string) => {
-  const said = addressOf(typed);
-  return said && (JSON.parse(printExact(said)) as unknown);
+  const addressFields = addressOf(typed);
+  return addressFields && (JSON.parse(printExact(addressFields)) as unknown);
 };
 
 test("parses a full URL and leaves a host name unchanged", () => {

@@ -11,7 +11,7 @@ export function addressOf(typed: string): JsonObject | undefined {
   if (!/^[a-z]+:\/\/./i.test(typed.trim())) return undefined;
   try {
     const url = new URL(typed.trim());
-    const said: Readonly<Record<string, Json | undefined>> = {
+    const addressFields: Readonly<Record<string, Json | undefined>> = {
       host: plain(url.hostname),
       port: readNumber(url.port),
       user: plain(url.username),
@@ -20,7 +20,7 @@ export function addressOf(typed: string): JsonObject | undefined {
       ...Object.fromEntries(url.searchParams),
     };
     const isSaid = (pair: [string, Json | undefined]): pair is [string, Json] => pair[1] !== undefined;
-    return Object.fromEntries(Object.entries(said).filter(isSaid));
+    return Object.fromEntries(Object.entries(addressFields).filter(isSaid));
   } catch {
     return undefined;
   }

@@ -13,14 +13,14 @@ export type Fields = readonly (readonly [string, Schema])[];
 /** Splits a connector's fields for a template form into short, long and rarely needed ones. */
 export function templateFields({ schema }: Pick<Connector, "schema">, more: readonly string[] = []) {
   const { properties = {}, required = [] } = schema as Schema;
-  const of = (names: Iterable<string>): Fields =>
+  const fieldsFor = (names: Iterable<string>): Fields =>
     [...names].flatMap((name) => (properties[name] ? [[name, properties[name]] as const] : []));
   const first = new Set([...required, ...LONG, ...more].filter((name) => !SHORT.includes(name)));
-  const short: Fields = of(SHORT).map(([name, each]) => [name, omit(each, "description")]);
+  const short: Fields = fieldsFor(SHORT).map(([name, each]) => [name, omit(each, "description")]);
   // The table list's full syntax is described on the source's page.
-  const long: Fields = of(first).map(([name, each]) =>
+  const long: Fields = fieldsFor(first).map(([name, each]) =>
     name === "tables" ? [name, omit(each, "description")] : [name, each],
   );
-  const rest = of(Object.keys(properties).filter((name) => !SHORT.includes(name) && !first.has(name)));
+  const rest = fieldsFor(Object.keys(properties).filter((name) => !SHORT.includes(name) && !first.has(name)));
   return { short, long, rest, needed: ["host", ...required] };
 }
