@@ -279,7 +279,10 @@ fn connect_error(server: &PgHost, error: io::Error) -> ConnectorError {
         }
         _ => "",
     };
-    let message = format!("cannot connect to `{}`{hint}", server.display_name());
+    let message = format!(
+        "cannot connect to `{}`: {error}{hint}",
+        server.display_name()
+    );
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
 }
 
