@@ -55,7 +55,7 @@ test("a push source with a file buffer defaults to durable", () => {
 });
 
 test("an edge has the guarantee of its downstream sinks", () => {
-  expect([guaranteeOf("b")?.short, guaranteeOf("c")?.short]).toEqual(["effectively once", "at least once"]);
+  expect([guaranteeOf("b")?.short, guaranteeOf("c")?.short]).toEqual(["exactly once", "at least once"]);
 });
 
 test("an unmet requirement names the sink and the missing guarantee", () => {

@@ -26,7 +26,7 @@ export const guaranteeText = {
       long: "Duplicates have no effect because the sink writes by message ID.",
     },
     transactional: {
-      short: "effectively once",
+      short: "exactly once",
       long: "The offset is committed in the same transaction as the data, which prevents duplicates and fences previous owners.",
     },
   },
