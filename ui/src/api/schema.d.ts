@@ -3919,7 +3919,7 @@ export interface components {
         JobDraft: {
             /** @description The action to apply. */
             action: components["schemas"]["JobAction"];
-            /** @description The dead letters to apply it to. */
+            /** @description The dead letters to replay or discard. */
             which: components["schemas"]["Selection"];
             /**
              * @description Restricts the selection to dead letters whose ID, key or payload contains this string.
