@@ -124,7 +124,7 @@ pub trait Node: Send + Sync + 'static {
     /// Forwards a request to the node that runs its source, and returns the outcome within
     /// `deadline_ms`.
     ///
-    /// Called only if [`ingress`](Self::ingress) returns `None`, and never for a request that was
+    /// Called only if [`intake`](Self::intake) returns `None`, and never for a request that was
     /// itself forwarded; those are handled by [`answer_forwarded`](crate::answer_forwarded).
     ///
     /// # Cancel safety

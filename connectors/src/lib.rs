@@ -23,7 +23,7 @@
 //! and dead letters, and a connector only reports the outcome of each message.
 //!
 //! ```
-//! let entry = sink("file").expect("`file` is registered");
+//! let entry = hermod_connectors::sink("file").expect("`file` is registered");
 //! assert!(entry.configure(&entry.example()).is_ok());
 //! ```
 

@@ -65,7 +65,7 @@ impl MosquittoTestBroker {
     }
 
     /// Starts a broker with additional configuration lines, in which `FOLDER` is replaced by
-    /// [`MosquittoTestBroker::dir`].
+    /// [`MosquittoTestBroker::folder`].
     ///
     /// # Panics
     /// If the broker is not installed or fails to start.

@@ -52,7 +52,7 @@ impl NatsTestServer {
     }
 
     /// Starts a server with additional configuration lines, in which `FOLDER` is replaced by
-    /// [`NatsTestServer::dir`].
+    /// [`NatsTestServer::folder`].
     ///
     /// # Panics
     /// If the server is not installed or fails to start.

@@ -78,7 +78,7 @@ impl LogOpenError {
 #[non_exhaustive]
 pub enum AppendError {
     /// The disk is full or the quota is exhausted. Wait for
-    /// [`Log::capacity`](crate::Log::capacity).
+    /// [`Log::wait_for_capacity`](crate::Log::wait_for_capacity).
     #[error("the log is full")]
     Full,
     /// The stream has reached its quota. Trim it or raise the quota.
@@ -90,7 +90,7 @@ pub enum AppendError {
         max: u64,
     },
     /// Too many bytes are waiting to become durable. Wait for a ticket or for
-    /// [`Log::capacity`](crate::Log::capacity).
+    /// [`Log::wait_for_capacity`](crate::Log::wait_for_capacity).
     #[error("the log is busy: too much data is waiting to be synced")]
     Busy,
     /// The batch does not fit in a segment.

@@ -122,7 +122,7 @@ impl From<ExtendedWorkflowStatus> for super::WorkflowStatus {
 /// A source's status, as reported by its owner.
 pub type ExtendedSourceState = WithExtension<super::SourceState, SourceStateExtension>;
 
-/// Extension fields for [`ExtendedSourceState`](super::ExtendedSourceState).
+/// Extension fields for [`ExtendedSourceState`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "SourceMore")]
@@ -141,7 +141,7 @@ pub struct SourceStateExtension {
 /// A sink's status, as reported by its owner.
 pub type ExtendedSinkState = WithExtension<super::SinkState, SinkStateExtension>;
 
-/// Extension fields for [`ExtendedSinkState`](super::ExtendedSinkState).
+/// Extension fields for [`ExtendedSinkState`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 #[schemars(rename = "SinkMore")]

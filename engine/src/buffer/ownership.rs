@@ -57,16 +57,16 @@ pub trait PositionReplica: Send + Sync + 'static {
     async fn keep(&self, position: &Position) -> Result<(), OwnerFenced>;
 
     /// Stores the position atomically with the operator state at that position, so the next owner
-    /// gets both or neither. A later call to [`retention`](Self::retention) stores a position
+    /// gets both or neither. A later call to [`keep`](Self::keep) stores a position
     /// without state again.
     ///
     /// With the default implementation, the next owner starts with empty operator state.
     ///
     /// # Errors
-    /// See [`retention`](Self::retention).
+    /// See [`keep`](Self::keep).
     ///
     /// # Cancel safety
-    /// See [`retention`](Self::retention).
+    /// See [`keep`](Self::keep).
     async fn keep_with(
         &self,
         position: &Position,

@@ -48,7 +48,7 @@ pub fn check(
 }
 
 impl ValidatedWorkflow {
-    /// Validates a bundle like [`validate`], but returns unknown keys in step configurations
+    /// Validates a bundle like [`check`], but returns unknown keys in step configurations
     /// separately instead of rejecting them. Earlier releases ignored such keys, and the workflows
     /// they stored must keep running.
     pub fn ignoring_unknown_keys(
