@@ -84,7 +84,7 @@ fn rejecting_node_gives_no_verdict() {
 #[test]
 fn startup_failure_gives_no_verdict_and_shows_node_log() {
     let error = prove("ends").unwrap_err();
-    assert!(format!("{error:#}").contains("planted end"), "{error:#}");
+    assert!(format!("{error:#}").contains("injected crash"), "{error:#}");
 }
 
 #[test]
