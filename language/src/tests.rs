@@ -152,6 +152,15 @@ fn stops_programs_that_would_exhaust_memory() {
     );
 }
 
+#[test]
+fn i9_loops_that_allocate_nothing_stop_at_the_time_limit() {
+    // A trillion iterations over one array, so no machine finishes or reaches the memory limit.
+    let loops = "for_each(list) -> |_, _| { ".repeat(4);
+    let program = format!("list = range!(0, 1000)\n{loops}null{}", " }".repeat(4));
+    let error = transform(&program, "{}").unwrap_err();
+    assert!(error.contains("2 seconds"), "{error}");
+}
+
 fn doubling_program(first: &str, step: &str, last: &str) -> String {
     format!("{first}\n{}{last}", format!("{step}\n").repeat(40))
 }
