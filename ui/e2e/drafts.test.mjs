@@ -46,7 +46,7 @@ test("D5: a preview message is marked as such and never appears in the live view
   await open(live, "/workflows/notes?edge=in-mark");
   await live.getByText("Listening").waitFor();
   await open(page, "/workflows/notes/edit?node=mark");
-  await page.locator("[data-origin=madeUp]").waitFor();
+  await page.locator("[data-origin=mock]").waitFor();
   await button("Edit message").click();
   await page.getByRole("textbox", { name: "Message", exact: true }).fill('{"only": "tried"}');
   await page.locator("[data-origin=pinned]").waitFor();

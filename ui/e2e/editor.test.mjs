@@ -40,7 +40,7 @@ test("builds a workflow from scratch by keyboard in at most 15 interactions", as
   assert.ok(count <= 15, `${count} interactions`);
 });
 
-test("previews a step's output next to its settings and marks the changes (B3, D5, D7)", async () => {
+test("previews a step's output next to its settings and marks the changes (D5, D7)", async () => {
   await open(page, "/workflows/workflow/edit?node=mapping");
   await page.getByText("mock data").waitFor();
   await page.getByLabel("Value").fill("source.item");
@@ -51,7 +51,7 @@ test("previews a step's output next to its settings and marks the changes (B3, D
   await page.getByRole("button", { name: "Undo" }).click();
 });
 
-test("an invalid edge shows its reason while being drawn (B2)", async () => {
+test("an invalid edge shows its reason while being drawn", async () => {
   await open(page, "/workflows/workflow/edit");
   const from = await box("mapping").locator(".react-flow__handle.source").boundingBox();
   const to = await box("webhook").boundingBox();

@@ -67,7 +67,7 @@ test("an unreachable sink is shown in the list and on its page, and backpressure
   const [refused] = await Promise.any(sent.map((each) => each.catch((error) => [error])));
   assert.match(refused.message, /503/);
   await open(page, "/sinks");
-  await page.locator('[data-row="full-out"]', { hasText: "1 message waiting, none lost" }).waitFor();
+  await page.locator('[data-row="full-out"]', { hasText: "1 message pending, no data lost" }).waitFor();
   await open(page, "/sinks/full-out");
   await page
     .locator('[data-workflow="full"]', { hasText: /Connection refused|cannot connect to/i })

@@ -88,7 +88,7 @@ test("clicking a message shows its full trace and delivery status", async () => 
   const journey = page.getByTestId("journey");
   await journey.locator('[data-step="mark"]').getByText("seen", { exact: true }).waitFor();
   await journey.locator('[data-sink="orders-file"][data-delivery="delivered"]').waitFor();
-  await journey.locator('[data-sink="orders-http"][data-delivery="waits"]').waitFor();
+  await journey.locator('[data-sink="orders-http"][data-delivery="pending"]').waitFor();
 });
 
 test("a version's diff is one click from the timeline, and rollback takes two more", async () => {

@@ -73,7 +73,7 @@ async function cause(page, link, facts) {
 
 /** For an unreachable sink. */
 export const causeOfStall = (page, { workflow_stalled: link }) =>
-  cause(page, link, [/sink “Accounting” failing for \d+/, /Connection refused/, `${SENT} messages waiting`]);
+  cause(page, link, [/sink “Accounting” failing for \d+/, /Connection refused/, `${SENT} messages pending`]);
 
 /** For a sink that rejects messages. */
 export const causeOfLetters = (page, { dead_letters: link }) =>

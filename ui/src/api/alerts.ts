@@ -6,18 +6,18 @@ export type Notice = Schemas["Notice"];
 export type TestResult = Schemas["TestResult"];
 
 /** Polling interval. */
-const EVERY = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 
 export const alertsQuery = queryOptions({
   queryKey: ["alerts"],
   queryFn: () => data(api.GET("/api/alerts")),
-  refetchInterval: EVERY,
+  refetchInterval: POLL_INTERVAL_MS,
 });
 
 export const noticesQuery = queryOptions({
   queryKey: ["notices"],
   queryFn: () => data(api.GET("/api/notices")),
-  refetchInterval: EVERY,
+  refetchInterval: POLL_INTERVAL_MS,
 });
 
 export const rulesQuery = queryOptions({
@@ -26,9 +26,12 @@ export const rulesQuery = queryOptions({
 });
 
 /** Suppresses notifications for an alert for a duration such as `4h`. */
-export const silence = (id: string, time: string) =>
+export const silence = (id: string, duration: string) =>
   data(
-    api.POST("/api/alerts/{id}/silence", { params: { ...csrfHeader, path: { id } }, body: { for: time } }),
+    api.POST("/api/alerts/{id}/silence", {
+      params: { ...csrfHeader, path: { id } },
+      body: { for: duration },
+    }),
   );
 
 export const unsilence = (id: string) =>

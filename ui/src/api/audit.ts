@@ -33,14 +33,14 @@ interface RawAuditPage {
   next?: unknown;
 }
 
-const number = (value: unknown): number => Number(isLosslessNumber(value) ? value.value : value);
+const toNumber = (value: unknown): number => Number(isLosslessNumber(value) ? value.value : value);
 
 /** Parses a page of the audit log without rounding numbers. */
-export function auditPage(text: string): AuditPage {
-  const read = parse(text) as RawAuditPage;
+export function parseAuditPage(text: string): AuditPage {
+  const parsed = parse(text) as RawAuditPage;
   return {
-    data: read.data.map((entry) => ({ ...entry, sequence: number(entry.sequence) })),
-    next: read.next == null ? undefined : number(read.next),
+    data: parsed.data.map((entry) => ({ ...entry, sequence: toNumber(entry.sequence) })),
+    next: parsed.next == null ? undefined : toNumber(parsed.next),
   };
 }
 
@@ -53,7 +53,7 @@ export const auditQuery = (filter: AuditFilter) =>
       const before = pageParam === undefined ? {} : { before: pageParam };
       const query = { ...filter, ...before, limit: 100 };
       const text: string = await data(api.GET("/api/audit", { params: { query }, parseAs: "text" }));
-      return auditPage(text);
+      return parseAuditPage(text);
     },
     getNextPageParam: (page) => page.next,
     // A refetch on window focus would reset the reader's position.

@@ -12,7 +12,7 @@ export function setCsrf(token: string | null | undefined): void {
 }
 
 /** Adds the CSRF token to mutating requests. */
-const guard: Middleware = {
+const csrfMiddleware: Middleware = {
   onRequest({ request }) {
     if (request.method !== "GET" && csrf !== "") request.headers.set("X-CSRF-Token", csrf);
     return request;
@@ -29,7 +29,7 @@ const client = createClient<paths>({
     }
   },
 });
-client.use(guard);
+client.use(csrfMiddleware);
 
 /** The typed API client: `api.GET("/api/workflows", …)`. Unwrap responses with `data` or `versioned`. */
 export const api = client;
@@ -40,7 +40,7 @@ interface ApiResponse<T> {
   response: Response;
 }
 
-/** Placeholder for the CSRF header, which `guard` fills in. */
+/** Placeholder for the CSRF header, which `csrfMiddleware` fills in. */
 export const csrfHeader = { header: { "X-CSRF-Token": "" } } as const;
 
 /** Sends a request body verbatim, so that numbers keep full precision. */
@@ -49,22 +49,22 @@ export const rawBody = (text: string) => ({
   bodySerializer: (body: unknown) => body as string,
 });
 
-function refusal(answer: ApiResponse<unknown>): Problem {
-  const body = answer.error;
-  const shape = typeof body === "object" && body !== null ? (body as Partial<ProblemBody>) : {};
-  return new Problem(answer.response.status, shape);
+function toProblem(result: ApiResponse<unknown>): Problem {
+  const body = result.error;
+  const problemBody = typeof body === "object" && body !== null ? (body as Partial<ProblemBody>) : {};
+  return new Problem(result.response.status, problemBody);
 }
 
 /** Returns the response body, or throws the API error. */
 export async function data<T>(request: Promise<ApiResponse<T>>): Promise<T> {
-  const answer = await request;
-  if (!answer.response.ok) throw refusal(answer);
-  return answer.data as T;
+  const result = await request;
+  if (!result.response.ok) throw toProblem(result);
+  return result.data as T;
 }
 
 /** Returns the response body and its ETag, for a conditional update. */
 export async function versioned<T>(request: Promise<ApiResponse<T>>): Promise<{ document: T; etag: string }> {
-  const answer = await request;
-  if (!answer.response.ok) throw refusal(answer);
-  return { document: answer.data as T, etag: answer.response.headers.get("etag") ?? "" };
+  const result = await request;
+  if (!result.response.ok) throw toProblem(result);
+  return { document: result.data as T, etag: result.response.headers.get("etag") ?? "" };
 }

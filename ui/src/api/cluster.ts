@@ -15,28 +15,29 @@ const REQUEST_TIMEOUT_MS = 5_000;
 /** Polling retries by itself, so a failed request is reported immediately. */
 const polling = { refetchInterval: POLL_INTERVAL_MS, retry: false, staleTime: 1_000 } as const;
 
-const until = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
+const withTimeout = (signal: AbortSignal) =>
+  AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
 
 /** This node's view of the cluster. Polled faster, so that a lost node shows within three seconds. */
 export const clusterQuery = queryOptions({
   queryKey: ["cluster"],
   ...polling,
   refetchInterval: 1_000,
-  queryFn: ({ signal }) => data(api.GET("/api/cluster", { signal: until(signal) })),
+  queryFn: ({ signal }) => data(api.GET("/api/cluster", { signal: withTimeout(signal) })),
 });
 
 /** All workers. */
 export const workersQuery = queryOptions({
   queryKey: ["workers"],
   ...polling,
-  queryFn: ({ signal }) => data(api.GET("/api/workers", { signal: until(signal) })),
+  queryFn: ({ signal }) => data(api.GET("/api/workers", { signal: withTimeout(signal) })),
 });
 
 /** The backlogs on each node's disk. */
 export const backlogsQuery = queryOptions({
   queryKey: ["backlogs"],
   ...polling,
-  queryFn: ({ signal }) => data(api.GET("/api/backlogs", { signal: until(signal) })),
+  queryFn: ({ signal }) => data(api.GET("/api/backlogs", { signal: withTimeout(signal) })),
 });
 
 /** A page of workflows with their lease owners. */
@@ -45,7 +46,7 @@ export const leasesQuery = (page: number, limit: number) =>
     queryKey: ["workflows", "leases", page, limit],
     ...polling,
     queryFn: ({ signal }) =>
-      data(api.GET("/api/workflows", { params: { query: { page, limit } }, signal: until(signal) })),
+      data(api.GET("/api/workflows", { params: { query: { page, limit } }, signal: withTimeout(signal) })),
   });
 
 /** Transfers leadership to a node. */

@@ -16,16 +16,16 @@ const PATHS = {
   sources: {
     all: "/api/sources",
     one: "/api/sources/{id}",
-    users: "/api/sources/{id}/workflows",
+    usedBy: "/api/sources/{id}/workflows",
     test: "/api/sources/test",
-    saved: "/api/sources/{id}/test",
+    testSaved: "/api/sources/{id}/test",
   },
   sinks: {
     all: "/api/sinks",
     one: "/api/sinks/{id}",
-    users: "/api/sinks/{id}/workflows",
+    usedBy: "/api/sinks/{id}/workflows",
     test: "/api/sinks/test",
-    saved: "/api/sinks/{id}/test",
+    testSaved: "/api/sinks/{id}/test",
   },
 } as const;
 
@@ -54,13 +54,13 @@ export interface LoadedConnection {
   readonly changedAt: string;
 }
 
-const ADDED = ["etag", "created_at", "changed_at"];
+const SERVER_FIELDS = ["etag", "created_at", "changed_at"];
 
-function held(text: string, etag: string): LoadedConnection {
+function parseConnection(text: string, etag: string): LoadedConnection {
   const exact = parseExact(text);
-  const whole = isObject(exact) ? exact : {};
-  const changedAt = typeof whole["changed_at"] === "string" ? whole["changed_at"] : "";
-  return { document: without(whole, ADDED), etag, changedAt };
+  const fields = isObject(exact) ? exact : {};
+  const changedAt = typeof fields["changed_at"] === "string" ? fields["changed_at"] : "";
+  return { document: without(fields, SERVER_FIELDS), etag, changedAt };
 }
 
 export const connectorsQuery = queryOptions({
@@ -91,7 +91,7 @@ export const connectionsQuery = (side: Side, query: ListQuery) =>
 export async function readConnection(side: Side, id: string): Promise<LoadedConnection> {
   const request = api.GET(PATHS[side].one, { params: { path: { id } }, parseAs: "text" });
   const { document, etag } = await versioned<string>(request);
-  return held(document, etag);
+  return parseConnection(document, etag);
 }
 
 export const connectionQuery = (side: Side, id: string) =>
@@ -106,34 +106,34 @@ export const addressQuery = (id: string) =>
   });
 
 /** The IDs of the workflows that use a source or sink. */
-export const usersOf = async (side: Side, id: string) =>
-  (await data(api.GET(PATHS[side].users, { params: { path: { id } } }))).workflows;
+export const workflowsUsing = async (side: Side, id: string) =>
+  (await data(api.GET(PATHS[side].usedBy, { params: { path: { id } } }))).workflows;
 
-export const usersQuery = (side: Side, id: string) =>
-  queryOptions({ queryKey: [side, "one", id, "workflows"], queryFn: () => usersOf(side, id) });
+export const usedByQuery = (side: Side, id: string) =>
+  queryOptions({ queryKey: [side, "one", id, "workflows"], queryFn: () => workflowsUsing(side, id) });
 
-const matching = (etag: string) => ({ header: { ...csrfHeader.header, "If-Match": etag } });
+const ifMatch = (etag: string) => ({ header: { ...csrfHeader.header, "If-Match": etag } });
 
 /** Serializes a document with its name trimmed. */
-function written(document: JsonObject) {
+function requestBody(document: JsonObject) {
   const name = document["name"];
   return rawBody(printExact(typeof name === "string" ? { ...document, name: name.trim() } : document));
 }
 
 export const createConnection = (side: Side, document: JsonObject) =>
-  data(api.POST(PATHS[side].all, { params: csrfHeader, ...written(document) }));
+  data(api.POST(PATHS[side].all, { params: csrfHeader, ...requestBody(document) }));
 
 /** Maximum number of IDs to try before asking the user. */
-const NAMES_MAX = 20;
+const ID_ATTEMPTS_MAX = 20;
 
 /** Creates a source or sink under the first free ID of `orders`, `orders-2`, … */
-export async function createNamed(side: Side, document: JsonObject, preferredId: string) {
+export async function createWithFreeId(side: Side, document: JsonObject, preferredId: string) {
   for (let attempt = 1; ; attempt += 1) {
     const id = attempt === 1 ? preferredId : `${preferredId}-${attempt}`;
     try {
       return await createConnection(side, { id, ...document });
     } catch (error) {
-      if (asProblem(error).status !== 409 || attempt === NAMES_MAX) throw error;
+      if (asProblem(error).status !== 409 || attempt === ID_ATTEMPTS_MAX) throw error;
     }
   }
 }
@@ -142,8 +142,8 @@ export async function createNamed(side: Side, document: JsonObject, preferredId:
 export const updateConnection = (side: Side, id: string, document: JsonObject, etag: string) =>
   data(
     api.PUT(PATHS[side].one, {
-      params: { path: { id }, ...matching(etag) },
-      ...written(document),
+      params: { path: { id }, ...ifMatch(etag) },
+      ...requestBody(document),
     }),
   );
 
@@ -158,14 +158,14 @@ export async function saveEdit(
   } catch (error) {
     if (!asProblem(error).isConflict) throw error;
     const theirs = await readConnection(side, id);
-    const joined = withTheirTags(edit.base, edit.value, theirs.document);
-    if (!joined) throw error;
-    return updateConnection(side, id, joined, theirs.etag);
+    const merged = withTheirTags(edit.base, edit.value, theirs.document);
+    if (!merged) throw error;
+    return updateConnection(side, id, merged, theirs.etag);
   }
 }
 
 export const deleteConnection = (side: Side, id: string, etag: string) =>
-  data(api.DELETE(PATHS[side].one, { params: { path: { id }, ...matching(etag) } }));
+  data(api.DELETE(PATHS[side].one, { params: { path: { id }, ...ifMatch(etag) } }));
 
 /** Tests the form's configuration. Secrets that were not retyped use their stored values. */
 export const testConnection = (side: Side, document: JsonObject) =>
@@ -173,4 +173,4 @@ export const testConnection = (side: Side, document: JsonObject) =>
 
 /** Tests the saved configuration of a source or sink. */
 export const testSaved = (side: Side, id: string) =>
-  data(api.POST(PATHS[side].saved, { params: { path: { id }, ...csrfHeader } }));
+  data(api.POST(PATHS[side].testSaved, { params: { path: { id }, ...csrfHeader } }));

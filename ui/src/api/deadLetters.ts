@@ -14,7 +14,7 @@ export type Replacement = Schemas["Payload"];
 export type Action = Job["action"];
 
 /** Server-side dead letter filters. */
-export interface LetterFilter {
+export interface DeadLetterFilter {
   readonly node?: string;
   /** The sink or step where the messages failed. */
   readonly origin?: string;
@@ -36,9 +36,9 @@ interface PageQuery {
 }
 
 /** A page of a workflow's dead letters, from every node that responds. */
-export const lettersQuery = (workflow: string, filter: LetterFilter, piece: PageQuery) =>
+export const deadLettersQuery = (workflow: string, filter: DeadLetterFilter, page: PageQuery) =>
   queryOptions({
-    queryKey: ["dead-letters", workflow, "list", filter, piece] as const,
+    queryKey: ["dead-letters", workflow, "list", filter, page] as const,
     // Keep the previous page while the next one loads, but not results of a different filter.
     placeholderData: (before, previousQuery) =>
       previousQuery?.queryKey[1] === workflow &&
@@ -48,7 +48,7 @@ export const lettersQuery = (workflow: string, filter: LetterFilter, piece: Page
     queryFn: () =>
       data(
         api.GET("/api/workflows/{id}/dead-letters", {
-          params: { path: { id: workflow }, query: { ...filter, ...piece, preview: true } },
+          params: { path: { id: workflow }, query: { ...filter, ...page, preview: true } },
         }),
       ),
   });
@@ -64,7 +64,7 @@ export const causesQuery = (workflow?: string) =>
   });
 
 /** One dead letter with its message. */
-export const letterQuery = (workflow: string, node: string, seq: number) =>
+export const deadLetterQuery = (workflow: string, node: string, seq: number) =>
   queryOptions({
     queryKey: ["dead-letters", workflow, "one", node, seq],
     queryFn: () =>
@@ -76,7 +76,7 @@ export const letterQuery = (workflow: string, node: string, seq: number) =>
   });
 
 /** Replays a dead letter, optionally with a replacement payload. */
-export const replayLetter = (
+export const replayDeadLetter = (
   workflow: string,
   { node, seq }: Pick<DeadLetter, "node" | "seq">,
   message: Replacement | undefined,
@@ -89,7 +89,7 @@ export const replayLetter = (
   );
 
 /** Permanently discards a dead letter. */
-export const discardLetter = (workflow: string, { node, seq }: Pick<DeadLetter, "node" | "seq">) =>
+export const discardDeadLetter = (workflow: string, { node, seq }: Pick<DeadLetter, "node" | "seq">) =>
   data(
     api.POST("/api/workflows/{id}/dead-letters/discard", {
       params: { ...csrfHeader, path: { id: workflow } },
@@ -124,24 +124,24 @@ export const jobsQuery = (workflow?: string) =>
   });
 
 /** Maximum dead letters per node to scan for replays that failed again. */
-const AGAIN_MAX = 1_000;
+const FAILED_AGAIN_SCAN_MAX = 1_000;
 
 /** The number of messages replayed by a job that have failed again. */
-export const failedAgainQuery = ({ id, workflow, action, dry_run: isDry, changed, nodes }: Job) =>
+export const failedAgainQuery = ({ id, workflow, action, dry_run: isDryRun, changed, nodes }: Job) =>
   queryOptions({
     queryKey: ["jobs", "again", id],
-    enabled: action === "replay" && !isDry && changed > 0,
+    enabled: action === "replay" && !isDryRun && changed > 0,
     refetchInterval: 5_000,
     queryFn: async () => {
       const counts = nodes.map(async ({ node, end }) => {
         if (end == null) return 0;
-        const query = { node, from: end, closed: true, limit: AGAIN_MAX };
+        const query = { node, from: end, closed: true, limit: FAILED_AGAIN_SCAN_MAX };
         const page = await data(
           api.GET("/api/workflows/{id}/dead-letters", { params: { path: { id: workflow }, query } }),
         );
         return page.data.filter(({ replay_of: before }) => before != null && before.seq < end).length;
       });
-      return (await Promise.all(counts)).reduce((all, count) => all + count, 0);
+      return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
     },
   });
 

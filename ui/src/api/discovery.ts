@@ -40,18 +40,18 @@ export async function listDatasets(side: Side, document: JsonObject): Promise<re
 }
 
 /** The columns of a table and, for a source, its first rows. */
-export async function sampleOf(side: Side, document: JsonObject, sample: string): Promise<Sample> {
+export async function sampleTable(side: Side, document: JsonObject, sample: string): Promise<Sample> {
   const query = { brief: true, sample, messages: SAMPLE_ROWS };
   const request = api.POST("/api/connectors/{direction}/discover", {
     params: { ...csrfHeader, path: { direction: DIRECTION[side] }, query },
     ...rawBody(printExact(document)),
     parseAs: "text",
   });
-  const found = parseExact(await data<string>(request));
-  const [dataset] = listOf(member(found, "datasets"));
+  const response = parseExact(await data<string>(request));
+  const [dataset] = listOf(member(response, "datasets"));
   if (dataset === undefined) return NO_TABLE;
   const columns = listOf(member(dataset, "columns")).filter(isObject) as unknown as Column[];
-  return { columns, rows: listOf(member(found, "sample")).map((row) => member(row, "payload") ?? null) };
+  return { columns, rows: listOf(member(response, "sample")).map((row) => member(row, "payload") ?? null) };
 }
 
 /** Number of rows in a preview. */

@@ -1,7 +1,7 @@
 import { queryOptions } from "@tanstack/react-query";
 import { api, data } from "./client";
 
-export interface SearchResults {
+export interface SearchResult {
   readonly id: string;
   readonly name: string | undefined;
 }
@@ -9,9 +9,9 @@ export interface SearchResults {
 /** Maximum results per resource type. */
 const LIMIT = 8;
 
-const named = (each: { id: string }): SearchResults => {
-  const name = (each as { name?: unknown }).name;
-  return { id: each.id, name: typeof name === "string" && name !== "" ? name : undefined };
+const toResult = (item: { id: string }): SearchResult => {
+  const name = (item as { name?: unknown }).name;
+  return { id: item.id, name: typeof name === "string" && name !== "" ? name : undefined };
 };
 
 /** Server-side search for workflows, sources and sinks by ID or name. */
@@ -28,9 +28,9 @@ export const globalSearchQuery = (search: string) =>
         data(api.GET("/api/sinks", { params })),
       ]);
       return {
-        workflows: workflows.data.map(named),
-        sources: sources.data.map(named),
-        sinks: sinks.data.map(named),
+        workflows: workflows.data.map(toResult),
+        sources: sources.data.map(toResult),
+        sinks: sinks.data.map(toResult),
       };
     },
   });

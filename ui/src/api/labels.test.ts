@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { changeTags, favoritesQuery, setFavorite } from "./labels";
 
 /** Mocks the server with a sequence of responses. */
-function answers(...all: [status: number, body: string | null][]) {
+function responses(...all: [status: number, body: string | null][]) {
   const requests: string[] = [];
   vi.stubGlobal("fetch", async (request: Request) => {
     const { method, headers, url } = request;
@@ -16,7 +16,7 @@ function answers(...all: [status: number, body: string | null][]) {
 }
 
 test("tags are saved on top of the latest version without changing any digit (D13)", async () => {
-  const requests = answers(
+  const requests = responses(
     [200, '{"id": "out", "tags": ["eu"], "config": {"big": 9007199254740993}}'],
     [200, "{}"],
   );
@@ -28,19 +28,19 @@ test("tags are saved on top of the latest version without changing any digit (D1
 });
 
 test("unchanged tags are not saved again", async () => {
-  const requests = answers([200, '{"id": "orders", "tags": ["eu"]}']);
+  const requests = responses([200, '{"id": "orders", "tags": ["eu"]}']);
   expect(await changeTags("workflows", "orders", { add: ["eu"], remove: ["us"] })).toBe(false);
   expect(requests).toHaveLength(1);
 });
 
 test("a node without support for favorites has none", async () => {
-  answers([404, '{"status": 404}']);
+  responses([404, '{"status": 404}']);
   const fetchFavorites = favoritesQuery.queryFn as () => Promise<unknown>;
   expect(await fetchFavorites()).toEqual({ workflows: [], sources: [], sinks: [] });
 });
 
 test("adds and removes a favorite", async () => {
-  const requests = answers([204, null], [204, null]);
+  const requests = responses([204, null], [204, null]);
   await setFavorite("sinks", "out", true);
   await setFavorite("sinks", "out", false);
   expect(requests).toEqual(["PUT /api/me/favourites/sinks/out", "DELETE /api/me/favourites/sinks/out"]);

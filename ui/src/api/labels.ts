@@ -15,25 +15,25 @@ export type Tags = Record<ResourceKind, Record<string, number>>;
 export type Favorites = Record<ResourceKind, string[]>;
 
 /** In a mixed-version cluster, older nodes do not support labels. Treat that as having none. */
-async function orNone<T>(request: Promise<T>, none: T): Promise<T> {
+async function withFallback<T>(request: Promise<T>, fallback: T): Promise<T> {
   try {
     return await request;
   } catch (error) {
-    if (asProblem(error).isMissing) return none;
+    if (asProblem(error).isMissing) return fallback;
     throw error;
   }
 }
 
 export const tagsQuery = queryOptions({
   queryKey: ["tags"],
-  queryFn: () => orNone<Tags>(data(api.GET("/api/tags")), { workflows: {}, sources: {}, sinks: {} }),
+  queryFn: () => withFallback<Tags>(data(api.GET("/api/tags")), { workflows: {}, sources: {}, sinks: {} }),
 });
 
 export const favoritesQuery = queryOptions({
   queryKey: ["favourites"],
   staleTime: 60_000,
   queryFn: () =>
-    orNone<Favorites>(data(api.GET("/api/me/favourites")), { workflows: [], sources: [], sinks: [] }),
+    withFallback<Favorites>(data(api.GET("/api/me/favourites")), { workflows: [], sources: [], sinks: [] }),
 });
 
 /** Adds or removes a favorite for the current user. */

@@ -35,13 +35,13 @@ export const countQuery = (kind: ResourceKind) =>
   });
 
 /** The IDs of all matching resources, across all pages. */
-export async function matchingIds(kind: ResourceKind, narrow: ListFilter): Promise<string[]> {
+export async function matchingIds(kind: ResourceKind, filter: ListFilter): Promise<string[]> {
   // The overview returns all workflows in one small response; the list would include their documents.
-  if (kind === "workflows" && Object.keys(narrow).length === 0)
+  if (kind === "workflows" && Object.keys(filter).length === 0)
     return (await data(api.GET("/api/overview"))).data.map(({ id }) => id);
   const ids = new Set<string>();
   for (let page = 1; ; page += 1) {
-    const query = { page, limit: PAGE_MAX, ...narrow };
+    const query = { page, limit: PAGE_MAX, ...filter };
     const list = await data(api.GET(PATHS[kind], { params: { query } }));
     for (const { id } of list.data) ids.add(id);
     if (page * PAGE_MAX >= list.total) return [...ids];

@@ -11,7 +11,7 @@ export interface MessageFilter {
   readonly until_ms?: number;
 }
 
-const PAGE = 50;
+const PAGE_SIZE = 50;
 
 /** A message by sequence number, with as much of its payload as the API returns. */
 export const messageQuery = (id: string, { node, seq }: RetainedMessage) =>
@@ -27,16 +27,16 @@ export const messagesQuery = (id: string, filter: MessageFilter) =>
     queryKey: ["messages", id, filter],
     initialPageParam: undefined as { node: string; before: number } | undefined,
     queryFn: ({ pageParam }) => {
-      const query = { ...filter, ...pageParam, limit: PAGE };
+      const query = { ...filter, ...pageParam, limit: PAGE_SIZE };
       return data(api.GET("/api/workflows/{id}/messages", { params: { path: { id }, query } }));
     },
     getNextPageParam: (_, pages) => {
-      const left = new Map<string, number>();
+      const cursors = new Map<string, number>();
       for (const { node, next } of pages.flatMap((page) => page.parts)) {
-        if (next == null) left.delete(node);
-        else left.set(node, next);
+        if (next == null) cursors.delete(node);
+        else cursors.set(node, next);
       }
-      const [first] = left;
+      const [first] = cursors;
       return first && { node: first[0], before: first[1] };
     },
     refetchOnWindowFocus: false,

@@ -8,7 +8,7 @@ export class Problem extends Error {
   readonly status: number;
   readonly code: string;
   readonly hint: string;
-  readonly at: readonly ProblemAt[];
+  readonly errors: readonly ProblemAt[];
 
   constructor(status: number, body: Partial<ProblemBody>) {
     super(body.detail ?? body.title ?? "");
@@ -16,7 +16,7 @@ export class Problem extends Error {
     this.status = status;
     this.code = body.code ?? "";
     this.hint = body.hint ?? "";
-    this.at = body.errors ?? [];
+    this.errors = body.errors ?? [];
   }
 
   /** No response: the node or the network is down. */

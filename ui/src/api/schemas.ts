@@ -39,7 +39,7 @@ export const schemaVersionsQuery = (id: string) =>
       (await data(api.GET("/api/schemas/{id}/versions", { params: { path: { id } } }))).data,
   });
 
-export const schemaUsersQuery = (id: string) =>
+export const schemaUsedByQuery = (id: string) =>
   queryOptions({
     queryKey: ["schemas", "one", id, "workflows"],
     queryFn: async () =>

@@ -11,7 +11,7 @@ export interface Setting {
 }
 
 /** The ETag of a setting that is at its default. */
-export const DEFAULT_TAG = '"0"';
+export const DEFAULT_ETAG = '"0"';
 
 /** The placeholder that the API returns instead of a secret. */
 const MASK = "$secret";
@@ -22,33 +22,33 @@ export function isSecret(value: unknown): boolean {
 }
 
 /** Formats a value for editing: strings as they are, everything else as JSON. */
-export function shown(value: unknown): { kind: "text" | "json"; text: string } {
+export function formatForEditing(value: unknown): { kind: "text" | "json"; text: string } {
   if (typeof value === "string") return { kind: "text", text: value };
   return { kind: "json", text: stringify(value, null, 2) ?? "null" };
 }
 
 /** Formats a value on one line for the list. */
-export function brief(value: unknown): string {
+export function formatInline(value: unknown): string {
   if (typeof value === "string") return value;
   if (isLosslessNumber(value)) return value.toString();
   return stringify(value) ?? "null";
 }
 
 /** Builds the request body, keeping typed JSON byte for byte. Throws if it is invalid. */
-export function draftOf(kind: "text" | "json", text: string): string {
+export function settingBody(kind: "text" | "json", text: string): string {
   if (kind === "text") return `{"value":${JSON.stringify(text)}}`;
   parse(text);
   return `{"value":${text}}`;
 }
 
 /** Parses a response without rounding numbers. */
-export function settingsOf(answer: string): Setting[] {
-  return (parse(answer) as { data: Setting[] }).data;
+export function parseSettings(body: string): Setting[] {
+  return (parse(body) as { data: Setting[] }).data;
 }
 
 export const settingsQuery = queryOptions({
   queryKey: ["settings"],
-  queryFn: async () => settingsOf(await data(api.GET("/api/settings", { parseAs: "text" }))),
+  queryFn: async () => parseSettings(await data(api.GET("/api/settings", { parseAs: "text" }))),
 });
 
 export const databaseQuery = queryOptions({
@@ -76,7 +76,7 @@ export const nodeQuery = queryOptions({
   queryFn: () => data(api.GET("/api/version")),
 });
 
-const based = (name: string, etag: string) => ({
+const conditionalParams = (name: string, etag: string) => ({
   path: { name },
   header: { "If-Match": etag, ...csrfHeader.header },
 });
@@ -86,11 +86,11 @@ export const readSetting = async (name: string): Promise<Setting> => {
   return parse(await data(request)) as Setting;
 };
 
-/** Saves a setting. `draft` comes from `draftOf`. */
+/** Saves a setting. `draft` comes from `settingBody`. */
 export const saveSetting = (name: string, etag: string, draft: string) =>
   data(
     api.PUT("/api/settings/{name}", {
-      params: based(name, etag),
+      params: conditionalParams(name, etag),
       body: { value: undefined },
       bodySerializer: () => draft,
       headers: { "Content-Type": "application/json" },
@@ -99,4 +99,4 @@ export const saveSetting = (name: string, etag: string, draft: string) =>
   );
 
 export const removeSetting = (name: string, etag: string) =>
-  data(api.DELETE("/api/settings/{name}", { params: based(name, etag) }));
+  data(api.DELETE("/api/settings/{name}", { params: conditionalParams(name, etag) }));

@@ -51,16 +51,16 @@ export const tokensQuery = queryOptions({
 export const createUser = (body: Schemas["NewUser"]) =>
   data(api.POST("/api/users", { params: csrfHeader, body }));
 
-const based = (id: string, etag: string) => ({
+const conditionalParams = (id: string, etag: string) => ({
   path: { id },
   header: { "If-Match": etag, "X-CSRF-Token": "" },
 });
 
 export const updateUser = (id: string, etag: string, body: UserUpdate) =>
-  data(api.PUT("/api/users/{id}", { params: based(id, etag), body }));
+  data(api.PUT("/api/users/{id}", { params: conditionalParams(id, etag), body }));
 
 export const deleteUser = (id: string, etag: string) =>
-  data(api.DELETE("/api/users/{id}", { params: based(id, etag) }));
+  data(api.DELETE("/api/users/{id}", { params: conditionalParams(id, etag) }));
 
 export const resetPassword = (id: string, password: string) =>
   data(

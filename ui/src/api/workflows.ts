@@ -11,7 +11,7 @@ export type Version = Schemas["VersionView"];
 export type Findings = Schemas["Findings"];
 
 /** Fields that are not editable: server-generated ones, and `active`, which start and stop control. */
-const ADDED = [
+const SERVER_FIELDS = [
   "etag",
   "created_at",
   "changed_at",
@@ -41,7 +41,7 @@ export const workflowPageQuery = (query: ListQuery) =>
 /** Converts a response into an editable document. */
 export function parseWorkflow(text: string, etag: string): LoadedWorkflow {
   const exact = parseExact(text);
-  const document = isObject(exact) ? without(exact, ADDED) : {};
+  const document = isObject(exact) ? without(exact, SERVER_FIELDS) : {};
   return { view: JSON.parse(text) as Workflow, document, text: printExact(document), etag };
 }
 
@@ -83,7 +83,7 @@ export const versionQuery = (id: string, version: number) =>
       );
       const exact = parseExact(text);
       const document = isObject(exact) ? exact["document"] : undefined;
-      return isObject(document) ? printExact(without(document, ADDED)) : "";
+      return isObject(document) ? printExact(without(document, SERVER_FIELDS)) : "";
     },
   });
 
@@ -93,7 +93,7 @@ export const findingsQuery = (id: string, etag: string) =>
     queryFn: () => data(api.GET("/api/workflows/{id}/validate", { params: { path: { id } } })),
   });
 
-const matching = (etag: string) => ({ header: { ...csrfHeader.header, "If-Match": etag } });
+const ifMatch = (etag: string) => ({ header: { ...csrfHeader.header, "If-Match": etag } });
 
 export const startWorkflow = (id: string) =>
   data(api.POST("/api/workflows/{id}/start", { params: { path: { id }, ...csrfHeader } }));
@@ -131,7 +131,7 @@ export async function saveWorkflow(
 ): Promise<LoadedWorkflow> {
   const query = message === "" ? {} : { message };
   const request = api.PUT("/api/workflows/{id}", {
-    params: { path: { id }, query, ...matching(etag) },
+    params: { path: { id }, query, ...ifMatch(etag) },
     ...rawBody(text),
     parseAs: "text",
   });
@@ -157,23 +157,21 @@ export async function saveEdit(edit: {
     const theirs = await readWorkflow(edit.id);
     if (theirs.text === edit.base) return saveWorkflow(edit.id, edit.text, theirs.etag, edit.message);
     const [base, ours] = [parseExact(edit.base), parseExact(edit.text)];
-    const joined = isObject(base) && isObject(ours) && withTheirTags(base, ours, theirs.document);
-    if (!joined) throw error;
-    return saveWorkflow(edit.id, printExact(joined), theirs.etag, edit.message);
+    const merged = isObject(base) && isObject(ours) && withTheirTags(base, ours, theirs.document);
+    if (!merged) throw error;
+    return saveWorkflow(edit.id, printExact(merged), theirs.etag, edit.message);
   }
 }
 
 export const rollBack = (id: string, version: number, etag: string) =>
   data(
     api.POST("/api/workflows/{id}/rollback/{version}", {
-      params: { path: { id, version }, ...matching(etag) },
+      params: { path: { id, version }, ...ifMatch(etag) },
     }),
   );
 
 export const deleteWorkflow = (id: string, etag: string, discard: boolean) =>
-  data(
-    api.DELETE("/api/workflows/{id}", { params: { path: { id }, query: { discard }, ...matching(etag) } }),
-  );
+  data(api.DELETE("/api/workflows/{id}", { params: { path: { id }, query: { discard }, ...ifMatch(etag) } }));
 
 /** Returns a bundle's validation errors and warnings. */
 export const validateBundle = (text: string) =>

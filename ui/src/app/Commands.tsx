@@ -21,14 +21,14 @@ export const openCommands = spotlight.open;
 export function Commands() {
   const { history } = useRouter();
   const can = useCan();
-  const [typed, setTyped] = useState("");
-  const [debounced] = useDebouncedValue(typed.trim(), 150);
-  const { data: found } = useQuery(globalSearchQuery(debounced));
+  const [inputText, setInputText] = useState("");
+  const [debounced] = useDebouncedValue(inputText.trim(), 150);
+  const { data: results } = useQuery(globalSearchQuery(debounced));
   const groups: SpotlightActionGroupData[] = [
     {
       group: commandText.groups.pages,
       actions: [
-        ...PAGES.filter((page) => can(page.needs)).map(({ to, label, icon: Icon }) => ({
+        ...PAGES.filter((page) => can(page.operation)).map(({ to, label, icon: Icon }) => ({
           id: to,
           label,
           leftSection: <Icon size={18} stroke={1.6} aria-hidden />,
@@ -44,7 +44,7 @@ export function Commands() {
     },
     ...(["workflows", "sources", "sinks"] as const).map((kind) => ({
       group: commandText.groups[kind],
-      actions: (found?.[kind] ?? []).map(({ id, name }) => ({
+      actions: (results?.[kind] ?? []).map(({ id, name }) => ({
         id: `/${kind}/${id}`,
         label: name === undefined || name === id ? id : `${name} (${id})`,
         onClick: () => history.push(`/${kind}/${encodeURIComponent(id)}`),
@@ -55,9 +55,9 @@ export function Commands() {
     <Spotlight
       store={store}
       actions={groups}
-      query={typed}
-      onQueryChange={setTyped}
-      nothingFound={commandText.nothing}
+      query={inputText}
+      onQueryChange={setInputText}
+      nothingFound={commandText.noResults}
       shortcut={null}
       scrollable
       maxHeight={420}

@@ -10,17 +10,17 @@ const Help = lazy(() => import("./ShortcutsDialog").then((module) => ({ default:
 
 /** Global keyboard shortcuts, and their toolbar buttons. */
 export function GlobalShortcuts() {
-  const [searched, setSearched] = useState(false);
-  const [helping, setHelping] = useState(false);
+  const [isSearchLoaded, setSearchLoaded] = useState(false);
+  const [isHelpOpen, setHelpOpen] = useState(false);
   const search = () => {
-    setSearched(true);
+    setSearchLoaded(true);
     void import("./Commands").then((module) => module.openCommands());
   };
   // Ctrl+K also works inside inputs, where `?` is an ordinary character.
   useHotkeys([["mod+K", search]], []);
   useHotkeys([
-    ["shift+?", () => setHelping(true)],
-    ["?", () => setHelping(true)],
+    ["shift+?", () => setHelpOpen(true)],
+    ["?", () => setHelpOpen(true)],
   ]);
   return (
     <Group gap={4} wrap="nowrap">
@@ -29,7 +29,7 @@ export function GlobalShortcuts() {
         size="xs"
         visibleFrom="sm"
         leftSection={<IconSearch size={16} aria-hidden />}
-        rightSection={<Kbd size="xs">{commandText.keys}</Kbd>}
+        rightSection={<Kbd size="xs">{commandText.shortcut}</Kbd>}
         onClick={search}
       >
         {commandText.open}
@@ -50,13 +50,13 @@ export function GlobalShortcuts() {
         size="lg"
         visibleFrom="sm"
         aria-label={commandText.help}
-        onClick={() => setHelping(true)}
+        onClick={() => setHelpOpen(true)}
       >
         <IconKeyboard size={18} aria-hidden />
       </ActionIcon>
       <Suspense fallback={null}>
-        {searched && <Commands />}
-        {helping && <Help onClose={() => setHelping(false)} />}
+        {isSearchLoaded && <Commands />}
+        {isHelpOpen && <Help onClose={() => setHelpOpen(false)} />}
       </Suspense>
     </Group>
   );

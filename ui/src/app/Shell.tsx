@@ -19,7 +19,7 @@ import { IconLogout, IconPlugConnectedX, IconUser } from "@tabler/icons-react";
 import { useQueryClient } from "@tanstack/react-query";
 import { Link, Outlet, useNavigate, useRouterState } from "@tanstack/react-router";
 import { useEffect, useRef, useState } from "react";
-import { span } from "../format/time";
+import { formatDuration } from "../format/time";
 import { text } from "../text/en";
 import { Brand } from "./Brand";
 import { useNow, useZone } from "./clock";
@@ -35,15 +35,15 @@ export function Shell() {
   const can = useCan();
   useEffect(openStream, []);
   // The editor needs the space, so the navigation collapses behind its button.
-  const isDrawn = /^\/workflows\/[^/]+\/edit$/.test(path);
+  const isEditor = /^\/workflows\/[^/]+\/edit$/.test(path);
   return (
     <AppShell
       header={{ height: 52 }}
-      navbar={{ width: 208, breakpoint: "sm", collapsed: { mobile: !open, desktop: isDrawn && !open } }}
+      navbar={{ width: 208, breakpoint: "sm", collapsed: { mobile: !open, desktop: isEditor && !open } }}
       padding={{ base: "sm", sm: "lg" }}
     >
       <Anchor href="#content" className="skip">
-        {text.skip}
+        {text.skipToContent}
       </Anchor>
       <AppShell.Header>
         <Group h="100%" px="md" justify="space-between" wrap="nowrap">
@@ -51,7 +51,7 @@ export function Shell() {
             <Burger
               opened={open}
               onClick={menu.toggle}
-              {...(isDrawn ? {} : { hiddenFrom: "sm" })}
+              {...(isEditor ? {} : { hiddenFrom: "sm" })}
               size="sm"
               aria-label={text.nav.menu}
             />
@@ -59,13 +59,13 @@ export function Shell() {
           </Group>
           <Group gap="sm" wrap="nowrap">
             <GlobalShortcuts />
-            <Person />
+            <UserMenu />
           </Group>
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label={text.nav.menu}>
         <ScrollArea>
-          {PAGES.filter((page) => can(page.needs)).map(({ to, label, icon: Icon }) => (
+          {PAGES.filter((page) => can(page.operation)).map(({ to, label, icon: Icon }) => (
             <NavLink
               key={to}
               component={Link}
@@ -88,7 +88,7 @@ export function Shell() {
 
 /** Reports a lost connection within three seconds, and shows how stale the data is. */
 function DisconnectedBanner() {
-  const lostAtMs = useLive((live) => live.lostAtMs);
+  const lostAtMs = useLive((live) => live.disconnectedAtMs);
   const now = useNow();
   const client = useQueryClient();
   const isLost = lostAtMs !== undefined;
@@ -102,14 +102,14 @@ function DisconnectedBanner() {
     <div role="status" aria-live="polite">
       {lostAtMs !== undefined && (
         <Alert color="yellow" icon={<IconPlugConnectedX />} mb="md" p="xs" data-testid="lost">
-          {text.live.lost(span(now - lostAtMs))}
+          {text.live.disconnected(formatDuration(now - lostAtMs))}
         </Alert>
       )}
     </div>
   );
 }
 
-function Person() {
+function UserMenu() {
   const me = useMe();
   const logOut = useLogOut();
   const navigate = useNavigate();

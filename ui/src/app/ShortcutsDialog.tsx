@@ -13,19 +13,19 @@ export function ShortcutsDialog({ onClose }: { onClose: () => void }) {
     >
       <Keys keys={keysText.keys} />
       <Title order={3} fz="sm" mt="md" mb="xs">
-        {keysText.pictureTitle}
+        {keysText.graphTitle}
       </Title>
-      <Keys keys={keysText.pictureKeys} />
+      <Keys keys={keysText.graphKeys} />
     </Modal>
   );
 }
 
-function Keys({ keys: all }: { keys: readonly { keys: readonly string[]; does: string }[] }) {
+function Keys({ keys: shortcuts }: { keys: readonly { keys: readonly string[]; description: string }[] }) {
   return (
     <Table>
       <Table.Tbody>
-        {all.map(({ keys, does }) => (
-          <Table.Tr key={does}>
+        {shortcuts.map(({ keys, description }) => (
+          <Table.Tr key={description}>
             <Table.Td w={120}>
               <Group gap={4}>
                 {keys.map((key) => (
@@ -33,7 +33,7 @@ function Keys({ keys: all }: { keys: readonly { keys: readonly string[]; does: s
                 ))}
               </Group>
             </Table.Td>
-            <Table.Td>{does}</Table.Td>
+            <Table.Td>{description}</Table.Td>
           </Table.Tr>
         ))}
       </Table.Tbody>

@@ -8,19 +8,19 @@ export const useZone = create<{ zone: Zone; setZone: (zone: Zone) => void }>()(
   persist((set) => ({ zone: "local", setZone: (zone) => set({ zone }) }), { name: "hermod-zone" }),
 );
 
-const readers = new Set<() => void>();
+const listeners = new Set<() => void>();
 let now = Date.now();
 let timer: ReturnType<typeof setInterval> | undefined;
 
-function subscribe(reader: () => void): () => void {
-  readers.add(reader);
+function subscribe(listener: () => void): () => void {
+  listeners.add(listener);
   timer ??= setInterval(() => {
     now = Date.now();
-    for (const each of readers) each();
+    for (const listener of listeners) listener();
   }, 1000);
   return () => {
-    readers.delete(reader);
-    if (readers.size === 0) {
+    listeners.delete(listener);
+    if (listeners.size === 0) {
       clearInterval(timer);
       timer = undefined;
     }
@@ -33,6 +33,6 @@ export function useNow(): number {
 }
 
 /** Derives a value from the current time, and re-renders only when the value changes. */
-export function useByNow<T extends string | number | undefined>(select: (nowMs: number) => T): T {
+export function useNowSelector<T extends string | number | undefined>(select: (nowMs: number) => T): T {
   return useSyncExternalStore(subscribe, () => select(now));
 }

@@ -8,30 +8,30 @@ interface Live {
   /** Keyed by workflow ID. */
   readonly metricsByWorkflow: Readonly<Record<string, LiveMetrics>>;
   /** When the stream disconnected; `undefined` while it is open. */
-  readonly lostAtMs: number | undefined;
+  readonly disconnectedAtMs: number | undefined;
   /** When the data was last current. Set after the stream changes scope, until it delivers again. */
   readonly asOfMs: number | undefined;
 }
 
-const NOTHING: Live = { metricsByWorkflow: {}, lostAtMs: undefined, asOfMs: undefined };
+const INITIAL: Live = { metricsByWorkflow: {}, disconnectedAtMs: undefined, asOfMs: undefined };
 
 /** Live status from the server, over one connection shared by all pages. */
-export const useLive = create<Live>(() => NOTHING);
+export const useLive = create<Live>(() => INITIAL);
 
 let source: EventSource | undefined;
 
 /** The workflow that the stream is limited to, and since when. Unset means all workflows. */
-let only: { readonly workflow: string; readonly sinceMs: number } | undefined;
+let scope: { readonly workflow: string; readonly sinceMs: number } | undefined;
 
 /** Opens the stream unless it is already open. It reconnects automatically. */
 export function openStream(): void {
   if (source) return;
   source = new EventSource(
-    only ? `/api/events?workflow=${encodeURIComponent(only.workflow)}` : "/api/events",
+    scope ? `/api/events?workflow=${encodeURIComponent(scope.workflow)}` : "/api/events",
   );
-  source.onopen = () => useLive.setState({ lostAtMs: undefined });
+  source.onopen = () => useLive.setState({ disconnectedAtMs: undefined });
   source.onerror = () => {
-    useLive.setState((live) => ({ lostAtMs: live.lostAtMs ?? Date.now() }));
+    useLive.setState((live) => ({ disconnectedAtMs: live.disconnectedAtMs ?? Date.now() }));
     // An error response closes the stream permanently. The next request detects an expired session.
     if (source?.readyState === EventSource.CLOSED) {
       source = undefined;
@@ -44,7 +44,7 @@ export function openStream(): void {
       const metricsByWorkflow = { ...live.metricsByWorkflow };
       for (const status of statuses)
         metricsByWorkflow[status.workflow] = updateMetrics(metricsByWorkflow[status.workflow], status);
-      return { metricsByWorkflow, lostAtMs: undefined, asOfMs: undefined };
+      return { metricsByWorkflow, disconnectedAtMs: undefined, asOfMs: undefined };
     });
   });
   source.addEventListener("gone", (event) => {
@@ -57,10 +57,10 @@ export function openStream(): void {
   });
 }
 
-function turn(next: typeof only): void {
+function setScope(next: typeof scope): void {
   // Other workflows received no updates while the stream was limited to one.
-  if (only) useLive.setState({ asOfMs: only.sinceMs });
-  only = next;
+  if (scope) useLive.setState({ asOfMs: scope.sinceMs });
+  scope = next;
   if (!source) return;
   source.close();
   source = undefined;
@@ -69,13 +69,13 @@ function turn(next: typeof only): void {
 
 /** Limits the stream to one workflow, with step and edge counters, until the returned function is called. */
 export function watch(workflow: string): () => void {
-  turn({ workflow, sinceMs: Date.now() });
-  return () => turn(undefined);
+  setScope({ workflow, sinceMs: Date.now() });
+  return () => setScope(undefined);
 }
 
 /** Closes the stream on logout. */
 export function closeStream(): void {
   source?.close();
   source = undefined;
-  useLive.setState(NOTHING);
+  useLive.setState(INITIAL);
 }

@@ -17,7 +17,7 @@ const status = (atMs: number, next: number, more: Partial<Status> = {}): Status 
 
 const after = (...all: Status[]) =>
   all.reduce<ReturnType<typeof updateMetrics> | undefined>(
-    (before, each) => updateMetrics(before, each),
+    (before, item) => updateMetrics(before, item),
     undefined,
   );
 

@@ -34,11 +34,11 @@ const WINDOW_MS_MIN = 900;
 /** A shared empty map, because there can be thousands of workflows. */
 const NONE: ReadonlyMap<string, number> = new Map();
 
-function counts<T>(all: readonly T[] | undefined, toEntry: (each: T) => readonly [string, number]) {
-  return all === undefined || all.length === 0 ? NONE : new Map(all.map(toEntry));
+function counts<T>(items: readonly T[] | undefined, toEntry: (item: T) => readonly [string, number]) {
+  return items === undefined || items.length === 0 ? NONE : new Map(items.map(toEntry));
 }
 
-function sampled(status: Status): CounterSample {
+function sampleCounters(status: Status): CounterSample {
   return {
     atMs: status.at_ms,
     next: status.next ?? undefined,
@@ -48,14 +48,20 @@ function sampled(status: Status): CounterSample {
   };
 }
 
-function slope(from: CounterSample, to: CounterSample, before: number | undefined, now: number | undefined) {
-  const passedMs = to.atMs - from.atMs;
+function rateBetween(
+  from: CounterSample,
+  to: CounterSample,
+  before: number | undefined,
+  now: number | undefined,
+) {
+  const elapsedMs = to.atMs - from.atMs;
   // A counter that decreased belongs to a new run.
-  if (before === undefined || now === undefined || now < before || passedMs < WINDOW_MS_MIN) return undefined;
-  return ((now - before) * 1000) / passedMs;
+  if (before === undefined || now === undefined || now < before || elapsedMs < WINDOW_MS_MIN)
+    return undefined;
+  return ((now - before) * 1000) / elapsedMs;
 }
 
-function slopes(
+function ratesBetween(
   from: CounterSample,
   to: CounterSample,
   countersOf: (sample: CounterSample) => ReadonlyMap<string, number>,
@@ -63,7 +69,7 @@ function slopes(
   const rates: Record<string, number> = {};
   const before = countersOf(from);
   for (const [id, now] of countersOf(to)) {
-    const rate = slope(from, to, before.get(id), now);
+    const rate = rateBetween(from, to, before.get(id), now);
     if (rate !== undefined) rates[id] = rate;
   }
   return rates;
@@ -71,17 +77,19 @@ function slopes(
 
 /** Applies a status update. */
 export function updateMetrics(before: LiveMetrics | undefined, status: Status): LiveMetrics {
-  const now = sampled(status);
+  const now = sampleCounters(status);
   const isSameRun = before && before.status.epoch === status.epoch && before.status.node === status.node;
   const previousSamples = isSameRun ? before.window : [];
-  const recent = previousSamples.filter((each) => now.atMs - each.atMs <= WINDOW_MS && each.atMs < now.atMs);
+  const recent = previousSamples.filter(
+    (sample) => now.atMs - sample.atMs <= WINDOW_MS && sample.atMs < now.atMs,
+  );
   const first = recent[0] ?? now;
   return {
     status,
-    inRate: slope(first, now, first.next, now.next),
-    outRates: slopes(first, now, (sample) => sample.sinks),
-    edgeRates: slopes(first, now, (sample) => sample.edges),
-    errorRates: slopes(first, now, (sample) => sample.errors),
+    inRate: rateBetween(first, now, first.next, now.next),
+    outRates: ratesBetween(first, now, (sample) => sample.sinks),
+    edgeRates: ratesBetween(first, now, (sample) => sample.edges),
+    errorRates: ratesBetween(first, now, (sample) => sample.errors),
     window: [...recent, now],
   };
 }

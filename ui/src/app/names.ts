@@ -6,14 +6,14 @@ import { namesQuery, overviewQuery } from "../api/overview";
 export type NameOf = (kind: string, id: string) => string;
 
 /** How long names are cached. */
-const FRESH_MS = 60_000;
+const STALE_TIME_MS = 60_000;
 
 export function useNameOf(): NameOf {
   const hasAll = useQueryClient().getQueryState(overviewQuery.queryKey) !== undefined;
   const { data } = useQuery({
     ...(hasAll ? overviewQuery : namesQuery),
     refetchInterval: false,
-    staleTime: FRESH_MS,
+    staleTime: STALE_TIME_MS,
   });
   return useCallback(
     (kind, id) => (kind === "sink" ? data?.sinks : kind === "source" ? data?.sources : undefined)?.[id] ?? id,

@@ -9,7 +9,7 @@ import {
 } from "@tanstack/react-router";
 import { auditSearch } from "../pages/audit/search";
 import { clusterSearch } from "../pages/cluster/search";
-import { letterSearch } from "../pages/dead-letters/search";
+import { deadLetterSearch } from "../pages/dead-letters/search";
 import { readEditorSearch } from "../pages/editor/search";
 import { logSearch } from "../pages/logs/search";
 import { readListSearch, readFilterSearch } from "../forms/list-search";
@@ -57,7 +57,7 @@ const login = createRoute({
 });
 
 /** All child routes require a login. */
-const inside = createRoute({
+const authenticated = createRoute({
   getParentRoute: () => root,
   id: "inside",
   component: Shell,
@@ -71,55 +71,55 @@ const inside = createRoute({
 });
 
 const dashboard = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/",
   validateSearch: historySearch,
   component: lazyRouteComponent(() => import("../pages/dashboard/DashboardPage"), "DashboardPage"),
 });
 
 const deadLetters = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/dead-letters",
-  validateSearch: letterSearch,
+  validateSearch: deadLetterSearch,
   component: lazyRouteComponent(() => import("../pages/dead-letters/DeadLettersPage"), "DeadLettersPage"),
 });
 
 const alerts = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/alerts",
   component: lazyRouteComponent(() => import("../pages/alerts/AlertsPage"), "AlertsPage"),
 });
 
 const logs = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/logs",
   validateSearch: logSearch,
   component: lazyRouteComponent(() => import("../pages/logs/LogsPage"), "LogsPage"),
 });
 
 const cluster = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/cluster",
   validateSearch: clusterSearch,
   component: lazyRouteComponent(() => import("../pages/cluster/ClusterPage"), "ClusterPage"),
 });
 
 const audit = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/audit",
   validateSearch: auditSearch,
   component: lazyRouteComponent(() => import("../pages/audit/AuditPage"), "AuditPage"),
 });
 
-const peopleRoute = createRoute({
-  getParentRoute: () => inside,
+const users = createRoute({
+  getParentRoute: () => authenticated,
   path: "/people",
   validateSearch: usersSearch,
   component: lazyRouteComponent(() => import("../pages/users/UsersPage"), "UsersPage"),
 });
 
 const profile = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/profile",
   validateSearch: (search): { tokens?: "all" | undefined } => ({
     tokens: search["tokens"] === "all" ? "all" : undefined,
@@ -128,47 +128,47 @@ const profile = createRoute({
 });
 
 const settings = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/settings",
   validateSearch: settingsSearch,
   component: lazyRouteComponent(() => import("../pages/settings/SettingsPage"), "SettingsPage"),
 });
 
 const workflows = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/workflows",
   validateSearch: (search) => readFilterSearch("workflows", search),
   component: lazyRouteComponent(() => import("../pages/workflows/WorkflowsPage"), "WorkflowsPage"),
 });
 
 const workflowImport = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/workflows/import",
   component: lazyRouteComponent(() => import("../pages/workflows/ImportPage"), "ImportPage"),
 });
 
 const workflow = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/workflows/$id",
   validateSearch: readWorkflowSearch,
   component: lazyRouteComponent(() => import("../pages/workflow/WorkflowPage"), "WorkflowPage"),
 });
 
 const workflowNew = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/workflows/-new",
   component: lazyRouteComponent(() => import("../pages/editor/NewPage"), "NewPage"),
 });
 
 const workflowEdit = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/workflows/$id/edit",
   validateSearch: readEditorSearch,
   component: lazyRouteComponent(() => import("../pages/editor/EditorPage"), "EditorPage"),
 });
 
 const errorCode = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/errors/$code",
   component: lazyRouteComponent(() => import("../pages/errors/ErrorPage"), "ErrorPage"),
 });
@@ -178,7 +178,7 @@ const connectionsRoute = <const Path extends "/sources" | "/sinks">(
   name: "SourcesPage" | "SinksPage",
 ) =>
   createRoute({
-    getParentRoute: () => inside,
+    getParentRoute: () => authenticated,
     path,
     validateSearch: (search) => readFilterSearch(path === "/sources" ? "sources" : "sinks", search),
     component: lazyRouteComponent(() => import("../pages/connections/sides"), name),
@@ -190,7 +190,7 @@ const newConnectionRoute = <const Path extends "/sources/-new" | "/sinks/-new">(
   name: "NewSourcePage" | "NewSinkPage",
 ) =>
   createRoute({
-    getParentRoute: () => inside,
+    getParentRoute: () => authenticated,
     path,
     validateSearch: (search): { type?: string } => {
       const type = text(search["type"]);
@@ -204,21 +204,21 @@ const connectionRoute = <const Path extends "/sources/$id" | "/sinks/$id">(
   name: "SourcePage" | "SinkPage",
 ) =>
   createRoute({
-    getParentRoute: () => inside,
+    getParentRoute: () => authenticated,
     path,
     validateSearch: historySearch,
     component: lazyRouteComponent(() => import("../pages/connections/sides"), name),
   });
 
 const schemas = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/schemas",
   validateSearch: readListSearch,
   component: lazyRouteComponent(() => import("../pages/schemas/SchemasPage"), "SchemasPage"),
 });
 
 const schema = createRoute({
-  getParentRoute: () => inside,
+  getParentRoute: () => authenticated,
   path: "/schemas/$id",
   component: lazyRouteComponent(() => import("../pages/schemas/SchemaPage"), "SchemaPage"),
 });
@@ -235,7 +235,7 @@ const connections = [
 const tree = root.addChildren([
   setup,
   login,
-  inside.addChildren([
+  authenticated.addChildren([
     dashboard,
     workflows,
     workflowImport,
@@ -250,7 +250,7 @@ const tree = root.addChildren([
     logs,
     cluster,
     audit,
-    peopleRoute,
+    users,
     profile,
     settings,
     errorCode,

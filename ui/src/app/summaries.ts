@@ -22,7 +22,7 @@ export function useSummarized<Workflow extends WorkflowBrief>(
   const nameOf = useNameOf();
   return workflows.map((workflow) => {
     const metrics = metricsByWorkflow[workflow.id];
-    const seen = { active: workflow.active, status: metrics?.status ?? workflow.status, nowMs, nameOf };
-    return { workflow, metrics, statusSummary: summarize(seen) };
+    const input = { active: workflow.active, status: metrics?.status ?? workflow.status, nowMs, nameOf };
+    return { workflow, metrics, statusSummary: summarize(input) };
   });
 }

@@ -21,7 +21,7 @@ import { useFlowElements } from "./useFlowElements";
 import { useKeyboardNavigation, type CanvasHandle } from "./useKeyboardNavigation";
 import { useVisibleElements } from "./useVisibleElements";
 import type { GraphElement } from "./navigation";
-import { DrawnWire, Wire } from "./Wire";
+import { ConnectionLine, Wire } from "./Wire";
 import { ZoomButtons } from "./ZoomButtons";
 
 export interface CanvasProps {
@@ -35,10 +35,10 @@ export interface CanvasProps {
   /** Called on click or Enter on a node or edge. */
   readonly onOpen?: (element: GraphElement) => void;
   /** Overlays for nodes and edges. Keep the object stable: a new one re-renders everything. */
-  readonly beside?: CanvasOverlays;
+  readonly overlays?: CanvasOverlays;
   /** Highlights. A new function is re-evaluated for every element. */
-  readonly nodeTone?: (id: string) => Highlight | undefined;
-  readonly edgeTone?: (id: string) => Highlight | undefined;
+  readonly nodeHighlight?: (id: string) => Highlight | undefined;
+  readonly edgeHighlight?: (id: string) => Highlight | undefined;
   /** Editing callbacks. Without them the canvas is read-only. */
   readonly edit?: EditHandlers;
   /** Extra buttons next to the zoom controls. */
@@ -48,12 +48,12 @@ export interface CanvasProps {
   readonly children?: ReactNode;
 }
 
-const NODES = { box: NodeBox };
-const EDGES = { wire: Wire };
-const PLAIN: CanvasOverlays = {};
+const NODE_TYPES = { box: NodeBox };
+const EDGE_TYPES = { wire: Wire };
+const NO_OVERLAYS: CanvasOverlays = {};
 
 /** Extra node height for a line of metrics. */
-const FIGURES_HEIGHT = 20;
+const METRICS_HEIGHT = 20;
 
 /**
  * Renders a graph that fills its parent, editable if `edit` is set. Arrow keys move along edges, `e` moves to
@@ -62,13 +62,22 @@ const FIGURES_HEIGHT = 20;
 export function Canvas(props: CanvasProps) {
   return (
     <ReactFlowProvider>
-      <Picture {...props} />
+      <CanvasContent {...props} />
     </ReactFlowProvider>
   );
 }
 
-function Picture(props: CanvasProps) {
-  const { label = text.label, beside = PLAIN, nodeTone, edgeTone, edit, onOpen, buttons, handle } = props;
+function CanvasContent(props: CanvasProps) {
+  const {
+    label = text.label,
+    overlays = NO_OVERLAYS,
+    nodeHighlight,
+    edgeHighlight,
+    edit,
+    onOpen,
+    buttons,
+    handle,
+  } = props;
   const graph = useMemo(() => withPositions(props.graph), [props.graph]);
   const [selection, select] = useUncontrolled<Selection>({
     ...(props.selection ? { value: props.selection } : {}),
@@ -77,39 +86,47 @@ function Picture(props: CanvasProps) {
   });
   const root = useRef<HTMLDivElement>(null);
   const scheme = useComputedColorScheme("light");
-  const drawing = useConnection((connection) => connection.inProgress);
-  const size = useStore((store) => zoomLevelOf(store.transform[2]));
-  const { moving, onNodesChange, onEdgesChange } = useChanges(selection, select, edit?.onMove);
+  const isConnecting = useConnection((connection) => connection.inProgress);
+  const zoomLevel = useStore((store) => zoomLevelOf(store.transform[2]));
+  const { dragPositions, onNodesChange, onEdgesChange } = useChanges(selection, select, edit?.onMove);
   const [isFinding, setFinding] = useState(false);
   const onFind = () => setFinding(true);
   const keys = { graph, root, selection, select, onOpen, onFind, handle };
-  const { entry, go, onKeyDown, onFocus } = useKeyboardNavigation(keys);
-  const height = NODE_HEIGHT + (beside.Figures ? FIGURES_HEIGHT : 0);
-  const { nodes, edges } = useFlowElements({ graph, selection, moving, entry, height, nodeTone, edgeTone });
+  const { tabStop, goTo, onKeyDown, onFocus } = useKeyboardNavigation(keys);
+  const height = NODE_HEIGHT + (overlays.Metrics ? METRICS_HEIGHT : 0);
+  const { nodes, edges } = useFlowElements({
+    graph,
+    selection,
+    dragPositions,
+    tabStop,
+    height,
+    nodeHighlight,
+    edgeHighlight,
+  });
   const panning = useStore((store) => store.paneDragging);
   // While an edge is being drawn, each node shows whether it is a valid target.
-  const sketched = isLarge(nodes) && size === "dots" && !drawing && !edit?.pending;
+  const sketched = isLarge(nodes) && zoomLevel === "dots" && !isConnecting && !edit?.pending;
   const { shown, onPointer } = useVisibleElements({ nodes, edges }, sketched);
-  const drawnIn = useStore((store) => store.domNode);
-  const shared = useMemo(
+  const domNode = useStore((store) => store.domNode);
+  const context = useMemo(
     // `EdgeLabelRenderer` does the same, but repeats the lookup for every edge on every move.
     () => ({
-      beside,
+      overlays,
       edit,
-      labels: sketched ? undefined : (drawnIn?.querySelector(".react-flow__edgelabel-renderer") ?? undefined),
+      labels: sketched ? undefined : (domNode?.querySelector(".react-flow__edgelabel-renderer") ?? undefined),
     }),
-    [beside, edit, sketched, drawnIn],
+    [overlays, edit, sketched, domNode],
   );
-  const acts = usePointerHandlers(edit, onOpen);
+  const pointerHandlers = usePointerHandlers(edit, onOpen);
   return (
-    <CanvasContext value={shared}>
+    <CanvasContext value={context}>
       <div
         ref={root}
         className="canvas"
-        data-size={size}
+        data-size={zoomLevel}
         data-sketch={sketched || undefined}
-        data-moving={panning || moving.size > 0 || undefined}
-        data-drawing={drawing || undefined}
+        data-moving={panning || dragPositions.size > 0 || undefined}
+        data-drawing={isConnecting || undefined}
         data-pending={edit?.pending !== undefined || undefined}
         onKeyDown={onKeyDown}
         onFocus={onFocus}
@@ -120,9 +137,9 @@ function Picture(props: CanvasProps) {
           aria-label={`${label}: ${text.size(nodes.length, edges.length)}`}
           nodes={shown.nodes}
           edges={shown.edges}
-          nodeTypes={NODES}
-          edgeTypes={EDGES}
-          connectionLineComponent={DrawnWire}
+          nodeTypes={NODE_TYPES}
+          edgeTypes={EDGE_TYPES}
+          connectionLineComponent={ConnectionLine}
           colorMode={scheme}
           fitView
           // With a selection, zoom in enough to read it. Otherwise fit the whole graph.
@@ -139,11 +156,11 @@ function Picture(props: CanvasProps) {
           zoomOnDoubleClick={false}
           onNodesChange={onNodesChange}
           onEdgesChange={onEdgesChange}
-          {...acts}
+          {...pointerHandlers}
         >
           {sketched && <Sketch nodes={nodes} edges={edges} />}
           <ZoomButtons>
-            <Find graph={graph} opened={isFinding} onChange={setFinding} onFound={(node) => go({ node })} />
+            <Find graph={graph} opened={isFinding} onChange={setFinding} onFound={(node) => goTo({ node })} />
             {buttons}
           </ZoomButtons>
           {props.children}

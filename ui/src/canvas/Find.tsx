@@ -9,7 +9,7 @@ import { canvasText as text } from "../text/canvas";
 const FindField = lazy(() => import("./FindField").then((module) => ({ default: module.FindField })));
 
 /** Minimum zoom for a search result. */
-const NEAR = 0.8;
+const MIN_ZOOM = 0.8;
 
 /** Finds a node by ID or description and navigates to it. */
 export function Find({
@@ -24,12 +24,12 @@ export function Find({
   onFound: (id: string) => void;
 }) {
   const flow = useReactFlow();
-  const go = (id: string | null) => {
-    const node = graph.nodes.find((each) => each.id === id);
+  const goToNode = (id: string | null) => {
+    const node = graph.nodes.find((node) => node.id === id);
     const position = node && positionOf(node);
     if (!position) return;
     onChange(false);
-    const zoom = Math.max(NEAR, flow.getZoom());
+    const zoom = Math.max(MIN_ZOOM, flow.getZoom());
     void flow
       .setCenter(position.x + NODE_WIDTH / 2, position.y + NODE_HEIGHT / 2, { zoom })
       .then(() => onFound(node.id));
@@ -50,7 +50,7 @@ export function Find({
         </Tooltip>
       </Popover.Target>
       <Popover.Dropdown p="xs">
-        <Suspense>{opened && <FindField graph={graph} onChange={go} />}</Suspense>
+        <Suspense>{opened && <FindField graph={graph} onChange={goToNode} />}</Suspense>
       </Popover.Dropdown>
     </Popover>
   );

@@ -5,7 +5,7 @@ import { canvasText as text } from "../text/canvas";
 import { appearanceOf, appearanceLabel } from "./appearance";
 
 /** Maximum results listed. Typing more narrows them down. */
-const SHOWN = 50;
+const MAX_SHOWN = 50;
 
 /** A search field for nodes by ID or description. Focused on mount. */
 export function FindField({ graph, onChange }: { graph: Graph; onChange: (id: string | null) => void }) {
@@ -21,8 +21,8 @@ export function FindField({ graph, onChange }: { graph: Graph; onChange: (id: st
       defaultDropdownOpened
       selectFirstOptionOnChange
       w={280}
-      limit={SHOWN}
-      nothingFoundMessage={text.noNode}
+      limit={MAX_SHOWN}
+      nothingFoundMessage={text.noMatches}
       comboboxProps={{ withinPortal: false }}
       data={graph.nodes.map((node) => ({
         value: node.id,

@@ -3,26 +3,26 @@ import { Handle, Position, type NodeProps } from "@xyflow/react";
 import { memo, useContext } from "react";
 import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
-import { branchHeight, type BoxNode } from "./flow";
+import { branchHeight, type FlowNode } from "./flow";
 
 /** A node: icon, name, one-line description and overlays. */
-export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<BoxNode>) {
-  const { beside, edit } = useContext(CanvasContext);
-  const { node, face, ways: all, open, tone } = data;
-  const { Badge, Figures } = beside;
-  const refused = edit?.pending?.refused.get(id);
+export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<FlowNode>) {
+  const { overlays, edit } = useContext(CanvasContext);
+  const { node, appearance, outputs, unconnected, highlight } = data;
+  const { Badge, Metrics } = overlays;
+  const error = edit?.pending?.invalidTargets.get(id);
   return (
-    <div className="box" data-type={node.type} data-tone={tone} data-refused={refused}>
+    <div className="box" data-type={node.type} data-tone={highlight} data-refused={error}>
       <Handle type="target" position={Position.Left} isConnectableStart={false} />
       <span className="box-icon" aria-hidden>
-        <face.icon size={20} stroke={1.6} />
+        <appearance.icon size={20} stroke={1.6} />
       </span>
       <span className="box-text">
         <span className="box-name">{id}</span>
-        <span className="box-line">{face.line || face.kind}</span>
-        {Figures && (
+        <span className="box-line">{appearance.description || appearance.kind}</span>
+        {Metrics && (
           <span className="box-line">
-            <Figures id={id} />
+            <Metrics id={id} />
           </span>
         )}
       </span>
@@ -31,14 +31,14 @@ export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<BoxNode>) {
           <Badge id={id} />
         </span>
       )}
-      {all.map((branch, index) => (
+      {outputs.map((branch, index) => (
         <Handle
           key={branch ?? ""}
           type="source"
           position={Position.Right}
           id={branch ?? null}
           isConnectableEnd={false}
-          style={{ top: `${branchHeight(index, all.length) * 100}%` }}
+          style={{ top: `${branchHeight(index, outputs.length) * 100}%` }}
         >
           {branch !== undefined && <span className="box-branch">{branch}</span>}
           {edit && (
@@ -46,7 +46,7 @@ export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<BoxNode>) {
               type="button"
               tabIndex={-1}
               className="box-add"
-              data-open={open.includes(branch) || undefined}
+              data-open={unconnected.includes(branch) || undefined}
               aria-label={text.addAfter(id, branch)}
               onClick={(event) => {
                 event.stopPropagation();

@@ -1,10 +1,10 @@
 import { Paper, Stack, Title } from "@mantine/core";
-import { notesIn, noteStyle } from "../editor/note";
+import { parseNotes, noteStyle } from "../editor/note";
 import type { Json } from "../format/exact";
 
 /** A workflow's notes as a list, for views without a canvas. `notes` is the document's field. */
 export function NoteList({ notes, title }: { notes: Json; title: string }) {
-  const all = notesIn(notes);
+  const all = parseNotes(notes);
   if (all.length === 0) return null;
   return (
     <Stack gap="xs" component="section" aria-label={title}>

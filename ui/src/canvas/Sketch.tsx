@@ -1,13 +1,13 @@
 import { ViewportPortal } from "@xyflow/react";
 import { memo } from "react";
-import type { BoxNode, WireEdge } from "./flow";
+import type { FlowNode, FlowEdge } from "./flow";
 import { outline } from "./outline";
 
 /**
  * A zoomed-out large graph, drawn as a single SVG. Highlighted and selected elements render normally. Nodes
  * near the pointer are mounted invisibly so that they can be clicked.
  */
-export const Sketch = memo(function Sketch({ nodes, edges }: { nodes: BoxNode[]; edges: WireEdge[] }) {
+export const Sketch = memo(function Sketch({ nodes, edges }: { nodes: FlowNode[]; edges: FlowEdge[] }) {
   const { wires, shapes } = outline(nodes, edges);
   return (
     <ViewportPortal>

@@ -1,12 +1,12 @@
 import { ViewportPortal } from "@xyflow/react";
-import { notesIn, noteStyle } from "../editor/note";
+import { parseNotes, noteStyle } from "../editor/note";
 import type { Json } from "../format/exact";
 
 /** Read-only notes on the canvas. `notes` is the document's field. */
 export function StickyNotes({ notes }: { notes: Json }) {
   return (
     <ViewportPortal>
-      {notesIn(notes).map(({ id, text, x, y, width, colour }) => (
+      {parseNotes(notes).map(({ id, text, x, y, width, colour }) => (
         <p
           key={id}
           data-note={id}

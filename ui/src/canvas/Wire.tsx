@@ -4,26 +4,26 @@ import { memo, useContext } from "react";
 import { createPortal } from "react-dom";
 import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
-import type { BoxNode, WireEdge } from "./flow";
+import type { FlowNode, FlowEdge } from "./flow";
 
 /** An edge, with an overlay at its midpoint. */
-export const Wire = memo(function Wire(props: EdgeProps<WireEdge>) {
+export const Wire = memo(function Wire(props: EdgeProps<FlowEdge>) {
   const { id, source, target, selected } = props;
-  const { beside, edit, labels } = useContext(CanvasContext);
+  const { overlays, edit, labels } = useContext(CanvasContext);
   const [path, x, y] = getBezierPath(props);
-  const Said = beside.Wire;
+  const EdgeLabel = overlays.EdgeLabel;
   return (
     <>
       <BaseEdge path={path} interactionWidth={24} />
       {labels &&
-        (Said ?? edit) &&
+        (EdgeLabel ?? edit) &&
         createPortal(
           <div
             className="wire-label nodrag nopan"
             data-selected={selected || undefined}
             style={{ transform: `translate(-50%, -50%) translate(${x}px, ${y}px)` }}
           >
-            {Said && <Said id={id} />}
+            {EdgeLabel && <EdgeLabel id={id} />}
             {edit && (
               <button
                 type="button"
@@ -43,7 +43,7 @@ export const Wire = memo(function Wire(props: EdgeProps<WireEdge>) {
 });
 
 /** The edge being drawn. Over an invalid target it shows the reason. */
-export function DrawnWire(props: ConnectionLineComponentProps<BoxNode>) {
+export function ConnectionLine(props: ConnectionLineComponentProps<FlowNode>) {
   const { fromX, fromY, fromPosition, toX, toY, toPosition, fromNode, fromHandle, toNode } = props;
   const { edit } = useContext(CanvasContext);
   const [path] = getBezierPath({
@@ -54,16 +54,16 @@ export function DrawnWire(props: ConnectionLineComponentProps<BoxNode>) {
     targetY: toY,
     targetPosition: toPosition,
   });
-  const wire = toNode &&
+  const edge = toNode &&
     toNode.id !== fromNode.id && { from: fromNode.id, to: toNode.id, branch: fromHandle.id ?? undefined };
-  const refused = wire ? edit?.refusal(wire) : undefined;
+  const error = edge ? edit?.connectionError(edge) : undefined;
   return (
-    <g className="drawn-wire" data-refused={refused}>
+    <g className="drawn-wire" data-refused={error}>
       <path className="react-flow__connection-path" d={path} />
-      {refused && (
+      {error && (
         <foreignObject x={toX + 12} y={toY + 12} width={260} height={80} style={{ overflow: "visible" }}>
           <span className="refused" role="status">
-            {refused}
+            {error}
           </span>
         </foreignObject>
       )}

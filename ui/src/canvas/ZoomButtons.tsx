@@ -9,16 +9,16 @@ import { FIT_ALL } from "./sizes";
 export function ZoomButtons({ children }: { children?: ReactNode }) {
   const flow = useReactFlow();
   const buttons = [
-    { label: text.zoomIn, icon: IconZoomIn, act: () => flow.zoomIn() },
-    { label: text.zoomOut, icon: IconZoomOut, act: () => flow.zoomOut() },
-    { label: text.fit, icon: IconFocusCentered, act: () => flow.fitView(FIT_ALL) },
+    { label: text.zoomIn, icon: IconZoomIn, onClick: () => flow.zoomIn() },
+    { label: text.zoomOut, icon: IconZoomOut, onClick: () => flow.zoomOut() },
+    { label: text.fit, icon: IconFocusCentered, onClick: () => flow.fitView(FIT_ALL) },
   ];
   return (
     <Panel position="bottom-left">
       <ActionIcon.Group>
-        {buttons.map(({ label, icon: Icon, act }) => (
+        {buttons.map(({ label, icon: Icon, onClick }) => (
           <Tooltip key={label} label={label}>
-            <ActionIcon variant="default" size="lg" aria-label={label} onClick={() => void act()}>
+            <ActionIcon variant="default" size="lg" aria-label={label} onClick={() => void onClick()}>
               <Icon size={18} aria-hidden />
             </ActionIcon>
           </Tooltip>

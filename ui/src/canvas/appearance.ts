@@ -41,7 +41,7 @@ import {
   type Icon,
 } from "@tabler/icons-react";
 import type { GraphNode } from "../editor/graph";
-import { lineOf } from "../format/connection";
+import { connectionLabel } from "../format/connection";
 import { isObject, member, scalar, type Json, type JsonObject } from "../format/exact";
 import { unitText } from "../text/units";
 
@@ -49,7 +49,7 @@ import { unitText } from "../text/units";
 export interface NodeAppearance {
   readonly icon: Icon;
   readonly kind: string;
-  readonly line: string;
+  readonly description: string;
 }
 
 const ICONS: Readonly<Record<string, Icon>> = {
@@ -116,7 +116,7 @@ export function iconOf(type: string): Icon {
 }
 
 /** Formats a condition as readable text. */
-function condition(value: Json): string {
+function formatCondition(value: Json): string {
   return ["field", "operator", "value"]
     .map((name) => scalar(member(value, name)))
     .join(" ")
@@ -129,10 +129,10 @@ export function describeNode(node: GraphNode): string {
   const program = scalar(member(config, "vrl")).trim();
   if (program !== "") return program.split("\n", 1)[0] ?? "";
   const cases = member(config, "cases") ?? member(config, "rules");
-  if (Array.isArray(cases)) return cases.map((each) => scalar(member(each, "label"))).join(", ");
+  if (Array.isArray(cases)) return cases.map((item) => scalar(member(item, "label"))).join(", ");
   const conditions = member(config, "conditions");
-  if (Array.isArray(conditions)) return unitText.all(conditions.map(condition));
-  if (member(config, "field") !== undefined) return condition(config ?? {});
+  if (Array.isArray(conditions)) return unitText.joinConditions(conditions.map(formatCondition));
+  if (member(config, "field") !== undefined) return formatCondition(config ?? {});
   const fields = member(config, "fields") ?? member(config, "names");
   if (Array.isArray(fields)) return fields.map(scalar).join(", ");
   if (!isObject(fields)) return "";
@@ -142,18 +142,19 @@ export function describeNode(node: GraphNode): string {
 }
 
 /** A node's type and description on one line. */
-export const appearanceLabel = ({ kind, line }: NodeAppearance) => (line === "" ? kind : `${kind}: ${line}`);
+export const appearanceLabel = ({ kind, description }: NodeAppearance) =>
+  description === "" ? kind : `${kind}: ${description}`;
 
 /** A node's appearance. `connection` is the source or sink that it references, if known. */
 export function appearanceOf(node: GraphNode, connection: JsonObject | undefined): NodeAppearance {
   if (node.type !== "source" && node.type !== "sink") {
-    return { icon: iconOf(node.type), kind: node.type, line: describeNode(node) };
+    return { icon: iconOf(node.type), kind: node.type, description: describeNode(node) };
   }
-  if (!connection) return { icon: iconOf(node.type), kind: node.type, line: node.ref_id ?? "" };
+  if (!connection) return { icon: iconOf(node.type), kind: node.type, description: node.ref_id ?? "" };
   const type = scalar(member(connection, "type"));
   return {
     icon: iconOf(type),
     kind: `${type} ${node.type}`,
-    line: lineOf(connection),
+    description: connectionLabel(connection),
   };
 }

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { Graph } from "../editor/graph";
-import { boxes, reuseBoxes, EMPTY_SELECTION, wires } from "./flow";
+import { toFlowNodes, reuseNodes, EMPTY_SELECTION, toFlowEdges } from "./flow";
 import { outline } from "./outline";
 import { visibleElements } from "./culling";
 import { zoomLevelOf } from "./sizes";
-import { outgoingEdges, navigation } from "./navigation";
+import { outgoingEdges, navigationTarget } from "./navigation";
 
 const graph: Graph = {
   nodes: [
@@ -20,47 +20,53 @@ const graph: Graph = {
   ],
 };
 
-const drawn = { graph, ends: new Map(), selected: EMPTY_SELECTION.nodes, moving: new Map(), entry: "in" };
+const input = {
+  graph,
+  connections: new Map(),
+  selected: EMPTY_SELECTION.nodes,
+  dragPositions: new Map(),
+  tabStop: "in",
+};
 
 test("arrow keys follow edges and stop at the ends of the graph", () => {
-  expect(navigation(graph, { node: "in" }, "ArrowRight")).toEqual({ node: "split" });
-  expect(navigation(graph, { node: "split" }, "ArrowRight")).toEqual({ node: "high" });
-  expect(navigation(graph, { node: "high" }, "ArrowDown")).toEqual({ node: "low" });
-  expect(navigation(graph, { node: "low" }, "ArrowLeft")).toEqual({ node: "split" });
-  expect(navigation(graph, { node: "in" }, "ArrowLeft")).toBeUndefined();
+  expect(navigationTarget(graph, { node: "in" }, "ArrowRight")).toEqual({ node: "split" });
+  expect(navigationTarget(graph, { node: "split" }, "ArrowRight")).toEqual({ node: "high" });
+  expect(navigationTarget(graph, { node: "high" }, "ArrowDown")).toEqual({ node: "low" });
+  expect(navigationTarget(graph, { node: "low" }, "ArrowLeft")).toEqual({ node: "split" });
+  expect(navigationTarget(graph, { node: "in" }, "ArrowLeft")).toBeUndefined();
 });
 
 test("edges are reachable by keyboard and lead to their ends and siblings", () => {
   expect(outgoingEdges(graph, "split")).toEqual(["c", "b"]);
-  expect(navigation(graph, { edge: "c" }, "ArrowDown")).toEqual({ edge: "b" });
-  expect(navigation(graph, { edge: "b" }, "ArrowRight")).toEqual({ node: "low" });
+  expect(navigationTarget(graph, { edge: "c" }, "ArrowDown")).toEqual({ edge: "b" });
+  expect(navigationTarget(graph, { edge: "b" }, "ArrowRight")).toEqual({ node: "low" });
 });
 
 test("changing one node re-renders only that node", () => {
-  const before = boxes(drawn);
+  const before = toFlowNodes(input);
   const changed = { ...graph, nodes: graph.nodes.with(2, { id: "high", type: "sink", x: 600, y: 8 }) };
-  const after = reuseBoxes(before, boxes({ ...drawn, graph: changed }));
+  const after = reuseNodes(before, toFlowNodes({ ...input, graph: changed }));
   expect(after.map((node, index) => node === before[index])).toEqual([true, true, false, true]);
 });
 
 test("an edge starts at its branch, or at the first one if its branch is unknown", () => {
-  const odd = { ...graph, edges: [{ id: "a", source_id: "in", target_id: "split", label: "true" }] };
+  const invalid = { ...graph, edges: [{ id: "a", source_id: "in", target_id: "split", label: "true" }] };
   const none = () => undefined;
-  expect(wires(graph, EMPTY_SELECTION.edges, none).map((edge) => edge.sourceHandle)).toEqual([
+  expect(toFlowEdges(graph, EMPTY_SELECTION.edges, none).map((edge) => edge.sourceHandle)).toEqual([
     null,
     "false",
     "true",
   ]);
-  expect(wires(odd, EMPTY_SELECTION.edges, none)[0]?.sourceHandle).toBeNull();
+  expect(toFlowEdges(invalid, EMPTY_SELECTION.edges, none)[0]?.sourceHandle).toBeNull();
 });
 
 test("a node's accessible name lists its outputs", () => {
-  expect(boxes(drawn)[1]?.ariaLabel).toBe("condition split. Connects to low, high.");
+  expect(toFlowNodes(input)[1]?.ariaLabel).toBe("condition split. Connects to low, high.");
 });
 
 test("a sketch draws plain nodes and edges as one path each, without highlights", () => {
-  const nodes = boxes({ ...drawn, tone: (id) => (id === "low" ? "bad" : undefined) });
-  const edges = wires(graph, EMPTY_SELECTION.edges, (id) => (id === "b" ? "blocked" : undefined));
+  const nodes = toFlowNodes({ ...input, highlight: (id) => (id === "low" ? "error" : undefined) });
+  const edges = toFlowEdges(graph, EMPTY_SELECTION.edges, (id) => (id === "b" ? "blocked" : undefined));
   const { shapes, wires: lines } = outline(nodes, edges);
   expect(shapes.match(/M\d+ \d+/g)).toEqual(["M0 100", "M300 100", "M600 0"]);
   // Edges run from the right border of one node to the left border of the next.
@@ -80,8 +86,8 @@ test("a large graph mounts visible, selected and outermost nodes, and the ends o
     .map(({ id }, index) => ({ id: `e${index}`, source_id: `n${index}`, target_id: id }));
   const long = { nodes: row, edges: links };
   const all = {
-    nodes: boxes({ ...drawn, graph: long, selected: new Set(["n9"]), entry: "n7" }),
-    edges: wires(long, EMPTY_SELECTION.edges, undefined),
+    nodes: toFlowNodes({ ...input, graph: long, selected: new Set(["n9"]), tabStop: "n7" }),
+    edges: toFlowEdges(long, EMPTY_SELECTION.edges, undefined),
   };
   const ids = (area?: Parameters<typeof visibleElements>[1]) => {
     const { nodes, edges } = visibleElements(all, area);

@@ -1,9 +1,9 @@
 import { createContext, type ComponentType } from "react";
-import type { Wire } from "../editor/graph";
+import type { ProposedEdge } from "../editor/graph";
 import type { CanvasPosition } from "../editor/layout";
 
 /** The start of an edge. */
-export type EdgeStart = Omit<Wire, "to">;
+export type EdgeStart = Omit<ProposedEdge, "to">;
 
 /** Where to add a node: after another node, or on an edge. */
 export type InsertionPoint = EdgeStart | { readonly edge: string };
@@ -16,9 +16,9 @@ export interface CanvasOverlays {
   /** In a node's top corner at every zoom level: a symbol or a few characters. */
   readonly Badge?: ComponentType<{ id: string }>;
   /** A line of metrics below the description. Makes nodes one line taller. */
-  readonly Figures?: ComponentType<{ id: string }>;
+  readonly Metrics?: ComponentType<{ id: string }>;
   /** On an edge. */
-  readonly Wire?: ComponentType<{ id: string }>;
+  readonly EdgeLabel?: ComponentType<{ id: string }>;
 }
 
 /**
@@ -27,29 +27,29 @@ export interface CanvasOverlays {
  */
 export interface EditHandlers {
   /** Why a connection is invalid. Shown while the edge is being drawn. */
-  readonly refusal: (wire: Wire) => string | undefined;
-  readonly onConnect: (wire: Wire) => void;
+  readonly connectionError: (edge: ProposedEdge) => string | undefined;
+  readonly onConnect: (edge: ProposedEdge) => void;
   readonly onMove: (positions: ReadonlyMap<string, CanvasPosition>) => void;
-  /** The user wants to add a node. `at` is the screen position to anchor the picker to. */
-  readonly onAdd: (spot: InsertionPoint, anchor: DOMRect) => void;
+  /** The user wants to add a node. `anchor` is the screen position to anchor the picker to. */
+  readonly onAdd: (insertionPoint: InsertionPoint, anchor: DOMRect) => void;
   /** An edge whose target is chosen by clicking instead of dragging. */
   readonly pending?: PendingEdge | undefined;
 }
 
 export interface PendingEdge extends EdgeStart {
   /** Invalid targets and their reasons, by node ID. */
-  readonly refused: ReadonlyMap<string, string>;
+  readonly invalidTargets: ReadonlyMap<string, string>;
 }
 
 interface CanvasState {
-  readonly beside: CanvasOverlays;
+  readonly overlays: CanvasOverlays;
   readonly edit: EditHandlers | undefined;
   /** The container for edge labels; `undefined` before mount and when labels are too small to read. */
   readonly labels: Element | undefined;
 }
 
 export const CanvasContext = createContext<CanvasState>({
-  beside: {},
+  overlays: {},
   edit: undefined,
   labels: undefined,
 });

@@ -1,9 +1,9 @@
-import type { BoxNode, WireEdge } from "./flow";
+import type { FlowNode, FlowEdge } from "./flow";
 
 /** Above this many nodes, a browser cannot update them all as DOM elements within one frame. */
-const MANY = 100;
+const LARGE_GRAPH_NODES = 100;
 
-export const isLarge = (nodes: readonly unknown[]) => nodes.length > MANY;
+export const isLarge = (nodes: readonly unknown[]) => nodes.length > LARGE_GRAPH_NODES;
 
 /** A rectangle in canvas units. */
 export interface Area {
@@ -15,34 +15,34 @@ export interface Area {
 
 /** The nodes and edges of a canvas. */
 export interface Elements {
-  readonly nodes: BoxNode[];
-  readonly edges: WireEdge[];
+  readonly nodes: FlowNode[];
+  readonly edges: FlowEdge[];
 }
 
-const areaOf = ({ position: { x, y }, width = 0, height = 0 }: BoxNode): Area => ({
+const areaOf = ({ position: { x, y }, width = 0, height = 0 }: FlowNode): Area => ({
   left: x,
   top: y,
   right: x + width,
   bottom: y + height,
 });
 
-const around = (one: Area, other: Area): Area => ({
-  left: Math.min(one.left, other.left),
-  top: Math.min(one.top, other.top),
-  right: Math.max(one.right, other.right),
-  bottom: Math.max(one.bottom, other.bottom),
+const union = (a: Area, b: Area): Area => ({
+  left: Math.min(a.left, b.left),
+  top: Math.min(a.top, b.top),
+  right: Math.max(a.right, b.right),
+  bottom: Math.max(a.bottom, b.bottom),
 });
 
-const meet = (one: Area, other: Area) =>
-  one.left <= other.right && other.left <= one.right && one.top <= other.bottom && other.top <= one.bottom;
+const intersects = (a: Area, b: Area) =>
+  a.left <= b.right && b.left <= a.right && a.top <= b.bottom && b.top <= a.bottom;
 
 /** The outermost node on each side. Fitting these fits the whole graph. */
-function outermost(nodes: readonly BoxNode[]): BoxNode[] {
-  const least = (by: (node: BoxNode) => number) =>
+function outermost(nodes: readonly FlowNode[]): FlowNode[] {
+  const minBy = (by: (node: FlowNode) => number) =>
     nodes.reduce((best, node) => (by(node) < by(best) ? node : best));
   return [1, -1].flatMap((sign) => [
-    least(({ position }) => sign * position.x),
-    least(({ position }) => sign * position.y),
+    minBy(({ position }) => sign * position.x),
+    minBy(({ position }) => sign * position.y),
   ]);
 }
 
@@ -53,27 +53,27 @@ function outermost(nodes: readonly BoxNode[]): BoxNode[] {
 export function visibleElements({ nodes, edges }: Elements, area: Area | undefined): Elements {
   const areas = new Map(nodes.map((node) => [node.id, areaOf(node)]));
   const touches = (from: string, to: string) => {
-    const [one, other] = [areas.get(from), areas.get(to)];
-    return area && one && other && meet(around(one, other), area);
+    const [a, b] = [areas.get(from), areas.get(to)];
+    return area && a && b && intersects(union(a, b), area);
   };
-  const chosen = new Set(nodes.filter(({ selected }) => selected).map(({ id }) => id));
-  const wires = edges.filter(
+  const selectedIds = new Set(nodes.filter(({ selected }) => selected).map(({ id }) => id));
+  const visibleEdges = edges.filter(
     ({ source, target, selected, className }) =>
       selected === true ||
       Boolean(className) ||
-      chosen.has(source) ||
-      chosen.has(target) ||
+      selectedIds.has(source) ||
+      selectedIds.has(target) ||
       touches(source, target),
   );
   const needed = new Set([
-    ...wires.flatMap(({ source, target }) => [source, target]),
+    ...visibleEdges.flatMap(({ source, target }) => [source, target]),
     ...outermost(nodes).map(({ id }) => id),
   ]);
-  const isWanted = ({ id, data, domAttributes }: BoxNode) =>
+  const shouldMount = ({ id, data, domAttributes }: FlowNode) =>
     needed.has(id) ||
-    chosen.has(id) ||
-    data.tone !== undefined ||
+    selectedIds.has(id) ||
+    data.highlight !== undefined ||
     domAttributes?.tabIndex === 0 ||
     touches(id, id);
-  return { nodes: nodes.filter(isWanted), edges: wires };
+  return { nodes: nodes.filter(shouldMount), edges: visibleEdges };
 }

@@ -6,21 +6,21 @@ import { appearanceOf, type NodeAppearance } from "./appearance";
 import type { ConnectionsByNode } from "./useConnections";
 
 /** A highlight style. */
-export type Highlight = "bad" | "blocked";
+export type Highlight = "error" | "blocked";
 
-export type BoxNode = Node<
+export type FlowNode = Node<
   {
     readonly node: GraphNode;
-    readonly face: NodeAppearance;
+    readonly appearance: NodeAppearance;
     /** The node's outputs. */
-    readonly ways: readonly (string | undefined)[];
+    readonly outputs: readonly (string | undefined)[];
     /** Outputs that are not connected. */
-    readonly open: readonly (string | undefined)[];
-    tone: Highlight | undefined;
+    readonly unconnected: readonly (string | undefined)[];
+    highlight: Highlight | undefined;
   },
   "box"
 >;
-export type WireEdge = Edge<{ readonly edge: GraphEdge }, "wire">;
+export type FlowEdge = Edge<{ readonly edge: GraphEdge }, "wire">;
 
 /** The IDs of the selected nodes and edges. */
 export interface Selection {
@@ -31,7 +31,7 @@ export interface Selection {
 export const EMPTY_SELECTION: Selection = { nodes: new Set(), edges: new Set() };
 
 /** Handle size in pixels. A handle is centered on the node's border. */
-const HANDLE = 10;
+const HANDLE_SIZE = 10;
 
 /** The vertical position of a branch on its node, from 0 to 1. */
 export function branchHeight(index: number, branchCount: number): number {
@@ -39,23 +39,23 @@ export function branchHeight(index: number, branchCount: number): number {
 }
 
 /** A node's handles. Computed instead of measured, so that nothing shifts after the first frame. */
-function handles(all: readonly (string | undefined)[], height: number): NodeHandle[] {
-  const size = { width: HANDLE, height: HANDLE };
+function handles(outputs: readonly (string | undefined)[], height: number): NodeHandle[] {
+  const size = { width: HANDLE_SIZE, height: HANDLE_SIZE };
   return [
     {
       type: "target",
       position: Position.Left,
       id: null,
-      x: -HANDLE / 2,
-      y: height / 2 - HANDLE / 2,
+      x: -HANDLE_SIZE / 2,
+      y: height / 2 - HANDLE_SIZE / 2,
       ...size,
     },
-    ...all.map((branch, index): NodeHandle => ({
+    ...outputs.map((branch, index): NodeHandle => ({
       type: "source",
       position: Position.Right,
       id: branch ?? null,
-      x: NODE_WIDTH - HANDLE / 2,
-      y: height * branchHeight(index, all.length) - HANDLE / 2,
+      x: NODE_WIDTH - HANDLE_SIZE / 2,
+      y: height * branchHeight(index, outputs.length) - HANDLE_SIZE / 2,
       ...size,
     })),
   ];
@@ -64,19 +64,19 @@ function handles(all: readonly (string | undefined)[], height: number): NodeHand
 /** Input for building React Flow nodes. */
 export interface FlowInput {
   readonly graph: Graph;
-  readonly ends: ConnectionsByNode;
+  readonly connections: ConnectionsByNode;
   readonly selected: ReadonlySet<string>;
   /** Positions of the nodes being dragged. */
-  readonly moving: ReadonlyMap<string, CanvasPosition>;
+  readonly dragPositions: ReadonlyMap<string, CanvasPosition>;
   /** The only node in the tab order. */
-  readonly entry: string | undefined;
+  readonly tabStop: string | undefined;
   readonly height?: number;
-  readonly tone?: ((id: string) => Highlight | undefined) | undefined;
+  readonly highlight?: ((id: string) => Highlight | undefined) | undefined;
 }
 
 /** Builds React Flow nodes from a graph with positions. */
-export function boxes(drawn: FlowInput): BoxNode[] {
-  const { graph, ends, selected, moving, entry, height = NODE_HEIGHT, tone } = drawn;
+export function toFlowNodes(input: FlowInput): FlowNode[] {
+  const { graph, connections, selected, dragPositions, tabStop, height = NODE_HEIGHT, highlight } = input;
   const next = new Map<string, GraphEdge[]>();
   for (const edge of graph.edges) {
     const existing = next.get(edge.source_id);
@@ -85,43 +85,49 @@ export function boxes(drawn: FlowInput): BoxNode[] {
   }
   return graph.nodes.map((node) => {
     const { id } = node;
-    const face = appearanceOf(node, ends.get(id));
-    const leaving = next.get(id) ?? [];
-    const taken = leaving.map(branchOf);
-    const ways = branches(node, leaving);
+    const appearance = appearanceOf(node, connections.get(id));
+    const outgoing = next.get(id) ?? [];
+    const connected = outgoing.map(branchOf);
+    const outputs = branches(node, outgoing);
     return {
       id,
       type: "box",
-      position: moving.get(id) ?? positionOf(node) ?? { x: 0, y: 0 },
-      data: { node, face, ways, open: ways.filter((each) => !taken.includes(each)), tone: tone?.(id) },
+      position: dragPositions.get(id) ?? positionOf(node) ?? { x: 0, y: 0 },
+      data: {
+        node,
+        appearance,
+        outputs,
+        unconnected: outputs.filter((output) => !connected.includes(output)),
+        highlight: highlight?.(id),
+      },
       selected: selected.has(id),
       width: NODE_WIDTH,
       height,
       measured: { width: NODE_WIDTH, height },
-      handles: handles(ways, height),
-      ariaLabel: text.heard(
-        face.kind,
+      handles: handles(outputs, height),
+      ariaLabel: text.nodeLabel(
+        appearance.kind,
         id,
-        face.line,
-        leaving.map((edge) => edge.target_id),
+        appearance.description,
+        outgoing.map((edge) => edge.target_id),
       ),
-      domAttributes: { tabIndex: id === entry ? 0 : -1, "aria-roledescription": text.node },
+      domAttributes: { tabIndex: id === tabStop ? 0 : -1, "aria-roledescription": text.node },
       ariaRole: "group",
     };
   });
 }
 
 /** Builds React Flow edges. */
-export function wires(
+export function toFlowEdges(
   graph: Graph,
   selected: ReadonlySet<string>,
-  tone: ((id: string) => Highlight | undefined) | undefined,
-): WireEdge[] {
+  highlight: ((id: string) => Highlight | undefined) | undefined,
+): FlowEdge[] {
   const nodes = new Map(graph.nodes.map((node) => [node.id, node]));
   return graph.edges.flatMap((edge) => {
     const [from, to] = [nodes.get(edge.source_id), nodes.get(edge.target_id)];
     if (!from || !to) return [];
-    const branch = branches(from, [edge]).find((each) => each === branchOf(edge));
+    const branch = branches(from, [edge]).find((item) => item === branchOf(edge));
     return {
       id: edge.id,
       type: "wire",
@@ -129,57 +135,57 @@ export function wires(
       target: to.id,
       sourceHandle: branch ?? null,
       selected: selected.has(edge.id),
-      className: tone?.(edge.id) ?? "",
+      className: highlight?.(edge.id) ?? "",
       data: { edge },
-      ariaLabel: text.wire(from.id, branch, to.id),
+      ariaLabel: text.edgeLabel(from.id, branch, to.id),
       ariaRole: "group",
       domAttributes: { tabIndex: -1, "aria-roledescription": text.edge },
     };
   });
 }
 
-const sameTexts = (one: readonly unknown[], other: readonly unknown[]) =>
-  one.length === other.length && one.every((each, index) => each === other[index]);
+const sameItems = (a: readonly unknown[], b: readonly unknown[]) =>
+  a.length === b.length && a.every((item, index) => item === b[index]);
 
-function sameBox(one: BoxNode, other: BoxNode): boolean {
+function sameNode(a: FlowNode, b: FlowNode): boolean {
   return (
-    one.data.node === other.data.node &&
-    one.selected === other.selected &&
-    one.position.x === other.position.x &&
-    one.position.y === other.position.y &&
-    one.height === other.height &&
-    one.ariaLabel === other.ariaLabel &&
-    one.domAttributes?.tabIndex === other.domAttributes?.tabIndex &&
-    one.data.tone === other.data.tone &&
-    one.data.face.icon === other.data.face.icon &&
-    sameTexts(one.data.open, other.data.open)
+    a.data.node === b.data.node &&
+    a.selected === b.selected &&
+    a.position.x === b.position.x &&
+    a.position.y === b.position.y &&
+    a.height === b.height &&
+    a.ariaLabel === b.ariaLabel &&
+    a.domAttributes?.tabIndex === b.domAttributes?.tabIndex &&
+    a.data.highlight === b.data.highlight &&
+    a.data.appearance.icon === b.data.appearance.icon &&
+    sameItems(a.data.unconnected, b.data.unconnected)
   );
 }
 
-function sameWire(one: WireEdge, other: WireEdge): boolean {
+function sameEdge(a: FlowEdge, b: FlowEdge): boolean {
   return (
-    one.data?.edge === other.data?.edge &&
-    one.className === other.className &&
-    one.selected === other.selected &&
-    one.sourceHandle === other.sourceHandle &&
-    one.ariaLabel === other.ariaLabel
+    a.data?.edge === b.data?.edge &&
+    a.className === b.className &&
+    a.selected === b.selected &&
+    a.sourceHandle === b.sourceHandle &&
+    a.ariaLabel === b.ariaLabel
   );
 }
 
 /** Reuses unchanged objects, so that only changed elements re-render. */
-function kept<T extends { readonly id: string }>(
+function reuseUnchanged<T extends { readonly id: string }>(
   before: readonly T[],
   next: readonly T[],
-  same: (one: T, other: T) => boolean,
+  same: (a: T, b: T) => boolean,
 ): T[] {
-  const previousById = new Map(before.map((each) => [each.id, each]));
-  return next.map((each) => {
-    const old = previousById.get(each.id);
-    return old && same(old, each) ? old : each;
+  const previousById = new Map(before.map((item) => [item.id, item]));
+  return next.map((item) => {
+    const old = previousById.get(item.id);
+    return old && same(old, item) ? old : item;
   });
 }
 
-export const reuseBoxes = (before: readonly BoxNode[], next: readonly BoxNode[]) =>
-  kept(before, next, sameBox);
-export const reuseWires = (before: readonly WireEdge[], next: readonly WireEdge[]) =>
-  kept(before, next, sameWire);
+export const reuseNodes = (before: readonly FlowNode[], next: readonly FlowNode[]) =>
+  reuseUnchanged(before, next, sameNode);
+export const reuseEdges = (before: readonly FlowEdge[], next: readonly FlowEdge[]) =>
+  reuseUnchanged(before, next, sameEdge);

@@ -13,7 +13,7 @@ export type ZoomLevel = (typeof SIZES)[number]["size"] | "full";
 
 /** The level for a zoom factor. */
 export function zoomLevelOf(zoom: number): ZoomLevel {
-  return SIZES.find((each) => zoom < each.below)?.size ?? "full";
+  return SIZES.find((size) => zoom < size.below)?.size ?? "full";
 }
 
 /** Fits the whole graph, without zooming in past 100%. */

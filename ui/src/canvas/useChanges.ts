@@ -2,14 +2,14 @@ import { useCallbackRef } from "@mantine/hooks";
 import type { EdgeChange, NodeChange } from "@xyflow/react";
 import { useEffect, useRef, useState } from "react";
 import type { CanvasPosition } from "../editor/layout";
-import type { BoxNode, Selection, WireEdge } from "./flow";
+import type { FlowNode, Selection, FlowEdge } from "./flow";
 
 const NONE: ReadonlyMap<string, CanvasPosition> = new Map();
 
 /** Applies additions and removals to a set of IDs. */
-function after(
+function applySelection(
   before: ReadonlySet<string>,
-  changes: readonly (NodeChange<BoxNode> | EdgeChange<WireEdge>)[],
+  changes: readonly (NodeChange<FlowNode> | EdgeChange<FlowEdge>)[],
 ): ReadonlySet<string> {
   const ids = new Set(before);
   for (const change of changes) {
@@ -26,19 +26,19 @@ export function useChanges(
   select: (next: Selection) => void,
   onMove: ((positions: ReadonlyMap<string, CanvasPosition>) => void) | undefined,
 ) {
-  const [moving, setMoving] = useState(NONE);
+  const [dragPositions, setDragPositions] = useState(NONE);
   // One click updates nodes and then edges, with no render in between.
   const latest = useRef(selection);
   useEffect(() => {
     latest.current = selection;
   }, [selection]);
-  const take = (next: Selection) => {
+  const commit = (next: Selection) => {
     latest.current = next;
     select(next);
   };
   return {
-    moving,
-    onNodesChange: useCallbackRef((changes: NodeChange<BoxNode>[]) => {
+    dragPositions,
+    onNodesChange: useCallbackRef((changes: NodeChange<FlowNode>[]) => {
       const moved = new Map<string, CanvasPosition>();
       let ended = false;
       for (const change of changes) {
@@ -47,14 +47,14 @@ export function useChanges(
         ended ||= change.dragging === false;
       }
       if (moved.size > 0 && ended) onMove?.(moved);
-      if (moved.size > 0) setMoving(ended ? NONE : moved);
+      if (moved.size > 0) setDragPositions(ended ? NONE : moved);
       if (changes.some((change) => change.type === "select")) {
-        take({ ...latest.current, nodes: after(latest.current.nodes, changes) });
+        commit({ ...latest.current, nodes: applySelection(latest.current.nodes, changes) });
       }
     }),
-    onEdgesChange: useCallbackRef((changes: EdgeChange<WireEdge>[]) => {
+    onEdgesChange: useCallbackRef((changes: EdgeChange<FlowEdge>[]) => {
       if (changes.some((change) => change.type === "select")) {
-        take({ ...latest.current, edges: after(latest.current.edges, changes) });
+        commit({ ...latest.current, edges: applySelection(latest.current.edges, changes) });
       }
     }),
   };

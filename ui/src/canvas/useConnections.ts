@@ -12,19 +12,20 @@ const documents = (results: readonly UseQueryResult<LoadedConnection>[]) =>
 
 /** Loads the sources and sinks that a graph references (at most 65). */
 export function useConnections(graph: Graph): ConnectionsByNode {
-  const named = useMemo(
+  const references = useMemo(
     () =>
       graph.nodes.flatMap(({ id, type, ref_id }) =>
         (type === "source" || type === "sink") && ref_id ? [{ id, side: `${type}s` as const, ref_id }] : [],
       ),
     [graph.nodes],
   );
-  const found = useQueries({
-    queries: named.map(({ side, ref_id }) => connectionQuery(side, ref_id)),
+  const loaded = useQueries({
+    queries: references.map(({ side, ref_id }) => connectionQuery(side, ref_id)),
     combine: documents,
   });
   return useMemo(
-    () => new Map(named.flatMap(({ id }, index) => (found[index] ? [[id, found[index]] as const] : []))),
-    [named, found],
+    () =>
+      new Map(references.flatMap(({ id }, index) => (loaded[index] ? [[id, loaded[index]] as const] : []))),
+    [references, loaded],
   );
 }

@@ -2,43 +2,55 @@ import { useMemo, useState } from "react";
 import type { Graph } from "../editor/graph";
 import type { CanvasPosition } from "../editor/layout";
 import {
-  boxes,
-  reuseBoxes,
-  reuseWires,
-  wires,
-  type BoxNode,
+  toFlowNodes,
+  reuseNodes,
+  reuseEdges,
+  toFlowEdges,
+  type FlowNode,
   type Selection,
   type Highlight,
-  type WireEdge,
+  type FlowEdge,
 } from "./flow";
 import { useConnections } from "./useConnections";
 
 interface FlowOptions {
   readonly graph: Graph;
   readonly selection: Selection;
-  readonly moving: ReadonlyMap<string, CanvasPosition>;
-  readonly entry: string | undefined;
+  readonly dragPositions: ReadonlyMap<string, CanvasPosition>;
+  readonly tabStop: string | undefined;
   readonly height: number;
-  readonly nodeTone: ((id: string) => Highlight | undefined) | undefined;
-  readonly edgeTone: ((id: string) => Highlight | undefined) | undefined;
+  readonly nodeHighlight: ((id: string) => Highlight | undefined) | undefined;
+  readonly edgeHighlight: ((id: string) => Highlight | undefined) | undefined;
 }
 
 /** The React Flow elements for a graph. Unchanged elements keep their identity, so they do not re-render. */
-export function useFlowElements(options: FlowOptions): { nodes: BoxNode[]; edges: WireEdge[] } {
-  const { graph, selection, moving, entry, height, nodeTone, edgeTone } = options;
-  const ends = useConnections(graph);
+export function useFlowElements(options: FlowOptions): { nodes: FlowNode[]; edges: FlowEdge[] } {
+  const { graph, selection, dragPositions, tabStop, height, nodeHighlight, edgeHighlight } = options;
+  const connections = useConnections(graph);
   const nodes = useMemo(
-    () => boxes({ graph, ends, selected: selection.nodes, moving, entry, height, tone: nodeTone }),
-    [graph, ends, selection.nodes, moving, entry, height, nodeTone],
+    () =>
+      toFlowNodes({
+        graph,
+        connections,
+        selected: selection.nodes,
+        dragPositions,
+        tabStop,
+        height,
+        highlight: nodeHighlight,
+      }),
+    [graph, connections, selection.nodes, dragPositions, tabStop, height, nodeHighlight],
   );
-  const edges = useMemo(() => wires(graph, selection.edges, edgeTone), [graph, selection.edges, edgeTone]);
-  return { nodes: useKept(nodes, reuseBoxes), edges: useKept(edges, reuseWires) };
+  const edges = useMemo(
+    () => toFlowEdges(graph, selection.edges, edgeHighlight),
+    [graph, selection.edges, edgeHighlight],
+  );
+  return { nodes: useReused(nodes, reuseNodes), edges: useReused(edges, reuseEdges) };
 }
 
-function useKept<T>(next: T[], keep: (before: readonly T[], next: readonly T[]) => T[]): T[] {
-  const [last, setLast] = useState({ fresh: next, kept: next });
-  if (last.fresh === next) return last.kept;
-  const reused = keep(last.kept, next);
-  setLast({ fresh: next, kept: reused });
+function useReused<T>(next: T[], reuse: (before: readonly T[], next: readonly T[]) => T[]): T[] {
+  const [last, setLast] = useState({ input: next, output: next });
+  if (last.input === next) return last.output;
+  const reused = reuse(last.output, next);
+  setLast({ input: next, output: reused });
   return reused;
 }

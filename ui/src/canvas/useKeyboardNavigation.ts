@@ -13,16 +13,16 @@ import type { Graph } from "../editor/graph";
 import { NODE_HEIGHT, NODE_WIDTH, positionOf, type CanvasPosition } from "../editor/layout";
 import type { Selection } from "./flow";
 import { FIT_READABLE } from "./sizes";
-import { isNavigationKey, outgoingEdges, navigation, type GraphElement } from "./navigation";
+import { isNavigationKey, outgoingEdges, navigationTarget, type GraphElement } from "./navigation";
 
 /** The canvas's imperative API. */
 export interface CanvasHandle {
   /** Selects, focuses and reveals a node or edge. */
-  readonly go: (to: GraphElement) => void;
+  readonly goTo: (to: GraphElement) => void;
   /** Scrolls a node into view. */
   readonly reveal: (id: string) => void;
   /** Converts window coordinates to canvas coordinates. */
-  readonly placeAt: (x: number, y: number) => CanvasPosition;
+  readonly toCanvasPosition: (x: number, y: number) => CanvasPosition;
 }
 
 interface NavigationOptions {
@@ -36,7 +36,7 @@ interface NavigationOptions {
 }
 
 /** The node or edge that a DOM element represents; `undefined` for elements nested inside one. */
-export function pickedAt(target: EventTarget): GraphElement | undefined {
+export function elementAt(target: EventTarget): GraphElement | undefined {
   if (!(target instanceof Element)) return undefined;
   const id = target.getAttribute("data-id");
   if (id === null) return undefined;
@@ -45,10 +45,10 @@ export function pickedAt(target: EventTarget): GraphElement | undefined {
 }
 
 /** A selection of a single element. */
-export const selectOnly = (picked: GraphElement): Selection =>
-  "node" in picked
-    ? { nodes: new Set([picked.node]), edges: new Set() }
-    : { nodes: new Set(), edges: new Set([picked.edge]) };
+export const selectOnly = (element: GraphElement): Selection =>
+  "node" in element
+    ? { nodes: new Set([element.node]), edges: new Set() }
+    : { nodes: new Set(), edges: new Set([element.edge]) };
 
 /** Keyboard navigation. Only one node is in the tab order, however many there are. */
 export function useKeyboardNavigation({
@@ -63,50 +63,50 @@ export function useKeyboardNavigation({
   const [last, setLast] = useState<string>();
   const reveal = useReveal(graph);
   const [selected] = selection.nodes;
-  const entry =
+  const tabStop =
     [selected, last].find((id) => graph.nodes.some((node) => node.id === id)) ?? graph.nodes[0]?.id;
-  const go = (to: GraphElement) => {
+  const goTo = (to: GraphElement) => {
     const [kind, id] = "node" in to ? ["node", to.node] : ["edge", to.edge];
     // In a large graph, the element may not be mounted until it is selected.
     flushSync(() => select(selectOnly(to)));
-    const found = root.current?.querySelector<HTMLElement | SVGElement>(
+    const domElement = root.current?.querySelector<HTMLElement | SVGElement>(
       `.react-flow__${kind}[data-id="${CSS.escape(id)}"]`,
     );
     if ("node" in to) reveal(to.node);
-    found?.focus({ preventScroll: true });
+    domElement?.focus({ preventScroll: true });
   };
   const { screenToFlowPosition, fitView } = useReactFlow();
   useImperativeHandle(handle, () => ({
-    go,
+    goTo,
     reveal: (id) => {
       // Fit the whole graph if it stays readable, otherwise the area around the node.
       if (reveal(id)) void fitView(FIT_READABLE).then(() => reveal(id));
     },
-    placeAt: (x, y) => screenToFlowPosition({ x, y }),
+    toCanvasPosition: (x, y) => screenToFlowPosition({ x, y }),
   }));
   // A side panel must not hide the element that it describes.
   const width = useStore((store) => store.width);
   useEffect(() => {
     if (selected !== undefined && selection.nodes.size === 1) reveal(selected);
-    // eslint-disable-next-line react-hooks/exhaustive-deps -- only when the room changes, not while somebody pans
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- run only on resize, not while the user pans
   }, [width]);
   return {
-    entry,
-    go,
+    tabStop,
+    goTo,
     onFocus: (event: FocusEvent) => {
-      const element = pickedAt(event.target);
+      const element = elementAt(event.target);
       if (element && "node" in element) setLast(element.node);
     },
     onKeyDown: (event: KeyboardEvent) => {
-      const element = pickedAt(event.target);
+      const element = elementAt(event.target);
       if (!element || event.ctrlKey || event.metaKey || event.altKey) return;
       if (event.key === "Enter") onOpen?.(element);
       else if (isNavigationKey(event.key)) {
-        const to = navigation(graph, element, event.key);
-        if (to) go(to);
+        const to = navigationTarget(graph, element, event.key);
+        if (to) goTo(to);
       } else if (event.key === "e" && "node" in element) {
         const [edge] = outgoingEdges(graph, element.node);
-        if (edge !== undefined) go({ edge });
+        if (edge !== undefined) goTo({ edge });
       } else if (event.key === "f") onFind();
       else return;
       event.preventDefault();
@@ -116,21 +116,21 @@ export function useKeyboardNavigation({
 
 /** Margins around a revealed node, in pixels. The larger one leaves room for the add button. */
 const MARGIN = 24;
-const BEHIND = 56;
+const ADD_BUTTON_MARGIN = 56;
 
 /** Pans just enough to reveal a node, and returns whether it had to. */
 function useReveal(graph: Graph): (id: string) => boolean {
   const flow = useReactFlow();
   const store = useStoreApi();
   return (id) => {
-    const node = graph.nodes.find((each) => each.id === id);
+    const node = graph.nodes.find((node) => node.id === id);
     const position = node && positionOf(node);
     if (!position) return false;
     const { width, height } = store.getState();
     const { x, y, zoom } = flow.getViewport();
-    const overflow = (from: number, length: number, room: number) =>
-      Math.max(0, MARGIN - from) - Math.max(0, from + length + MARGIN - room);
-    const dx = overflow(x + position.x * zoom, (NODE_WIDTH + BEHIND) * zoom, width);
+    const overflow = (from: number, length: number, available: number) =>
+      Math.max(0, MARGIN - from) - Math.max(0, from + length + MARGIN - available);
+    const dx = overflow(x + position.x * zoom, (NODE_WIDTH + ADD_BUTTON_MARGIN) * zoom, width);
     const dy = overflow(y + position.y * zoom, NODE_HEIGHT * zoom, height);
     if (dx === 0 && dy === 0) return false;
     void flow.setViewport({ x: x + dx, y: y + dy, zoom });

@@ -2,13 +2,13 @@ import { useCallbackRef } from "@mantine/hooks";
 import type { Connection, FinalConnectionState } from "@xyflow/react";
 import type { MouseEvent } from "react";
 import type { EditHandlers } from "./context";
-import type { BoxNode, WireEdge } from "./flow";
+import type { FlowNode, FlowEdge } from "./flow";
 import type { GraphElement } from "./navigation";
 
 /** Whether a click extends the selection. */
-const picksMore = (event: MouseEvent) => event.ctrlKey || event.metaKey || event.shiftKey;
+const extendsSelection = (event: MouseEvent) => event.ctrlKey || event.metaKey || event.shiftKey;
 
-const wireOf = ({ source, target, sourceHandle }: Connection | WireEdge) => ({
+const toProposedEdge = ({ source, target, sourceHandle }: Connection | FlowEdge) => ({
   from: source,
   to: target,
   branch: sourceHandle ?? undefined,
@@ -25,25 +25,26 @@ export function usePointerHandlers(
   const pending = edit?.pending;
   return {
     isValidConnection: useCallbackRef(
-      (wire: Connection | WireEdge) => edit?.refusal(wireOf(wire)) === undefined,
+      (connection: Connection | FlowEdge) => edit?.connectionError(toProposedEdge(connection)) === undefined,
     ),
-    onConnect: useCallbackRef((wire: Connection) => edit?.onConnect(wireOf(wire))),
+    onConnect: useCallbackRef((connection: Connection) => edit?.onConnect(toProposedEdge(connection))),
     onConnectEnd: useCallbackRef(
       (event: globalThis.MouseEvent | TouchEvent, { fromNode, fromHandle, toNode }: FinalConnectionState) => {
         // Dropping an edge on empty canvas prompts for a node to add.
         if (!fromNode || toNode) return;
         const point = "changedTouches" in event ? event.changedTouches[0] : event;
-        const spot = { from: fromNode.id, branch: fromHandle.id ?? undefined };
-        edit?.onAdd(spot, new DOMRect(point?.clientX, point?.clientY));
+        const start = { from: fromNode.id, branch: fromHandle.id ?? undefined };
+        edit?.onAdd(start, new DOMRect(point?.clientX, point?.clientY));
       },
     ),
-    onNodeClick: useCallbackRef((event: MouseEvent, { id }: BoxNode) => {
+    onNodeClick: useCallbackRef((event: MouseEvent, { id }: FlowNode) => {
       if (pending) {
-        if (!pending.refused.has(id)) edit.onConnect({ from: pending.from, branch: pending.branch, to: id });
-      } else if (!picksMore(event)) onOpen?.({ node: id });
+        if (!pending.invalidTargets.has(id))
+          edit.onConnect({ from: pending.from, branch: pending.branch, to: id });
+      } else if (!extendsSelection(event)) onOpen?.({ node: id });
     }),
-    onEdgeClick: useCallbackRef((event: MouseEvent, { id }: WireEdge) => {
-      if (!picksMore(event)) onOpen?.({ edge: id });
+    onEdgeClick: useCallbackRef((event: MouseEvent, { id }: FlowEdge) => {
+      if (!extendsSelection(event)) onOpen?.({ edge: id });
     }),
   };
 }

@@ -10,9 +10,9 @@ const GRID = 256;
 const OVERHANG = 64;
 
 /** The clickable radius around the pointer on a sketch, in screen pixels. */
-const REACH = 24;
+const POINTER_RADIUS = 24;
 
-const onGrid = (from: { x: number; y: number }, to: { x: number; y: number }): Area => ({
+const snapToGrid = (from: { x: number; y: number }, to: { x: number; y: number }): Area => ({
   left: Math.floor((from.x - OVERHANG) / GRID) * GRID,
   top: Math.floor((from.y - OVERHANG) / GRID) * GRID,
   right: Math.ceil((to.x + OVERHANG) / GRID) * GRID,
@@ -29,7 +29,7 @@ export function useVisibleElements({ nodes, edges }: Elements, sketched: boolean
   const view = useStore(({ transform: [x, y, zoom], width, height, userSelectionActive }) => {
     // Box selection only includes mounted nodes.
     if (!large || (sketched && !userSelectionActive)) return undefined;
-    return onGrid({ x: -x / zoom, y: -y / zoom }, { x: (width - x) / zoom, y: (height - y) / zoom });
+    return snapToGrid({ x: -x / zoom, y: -y / zoom }, { x: (width - x) / zoom, y: (height - y) / zoom });
   }, shallow);
   const [near, setNear] = useState<Area>();
   const area = view ?? near;
@@ -40,7 +40,7 @@ export function useVisibleElements({ nodes, edges }: Elements, sketched: boolean
   const onPointer = ({ clientX, clientY, buttons }: PointerEvent) => {
     if (!sketched || buttons !== 0) return;
     const corner = (by: number) => screenToFlowPosition({ x: clientX + by, y: clientY + by });
-    const next = onGrid(corner(-REACH), corner(REACH));
+    const next = snapToGrid(corner(-POINTER_RADIUS), corner(POINTER_RADIUS));
     if (!shallow(near, next)) setNear(next);
   };
   return { shown, onPointer };

@@ -34,7 +34,7 @@ export function ActionButton({
     );
   }
   return (
-    <Tooltip label={text.state.needs(role)}>
+    <Tooltip label={text.state.requiresRole(role)}>
       <Button {...props} data-disabled aria-disabled onClick={(event) => event.preventDefault()}>
         {children}
       </Button>
@@ -60,7 +60,7 @@ export function ActionItem({
       {...(can ? { onClick } : { "data-disabled": true, "aria-disabled": true, closeMenuOnClick: false })}
     >
       {children}
-      {!can && ` (${text.state.needs(role)})`}
+      {!can && ` (${text.state.requiresRole(role)})`}
     </Menu.Item>
   );
 }

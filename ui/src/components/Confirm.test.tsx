@@ -6,7 +6,7 @@ import { Confirm } from "./Confirm";
 
 afterEach(cleanup);
 
-function shown(over: { typed?: string; blocked?: boolean } = {}) {
+function renderDialog(overrides: { requiredText?: string; blocked?: boolean } = {}) {
   const onConfirm = vi.fn();
   render(
     <MantineProvider env="test">
@@ -15,7 +15,7 @@ function shown(over: { typed?: string; blocked?: boolean } = {}) {
         submit="Remove"
         onConfirm={onConfirm}
         onClose={() => undefined}
-        {...over}
+        {...overrides}
       >
         71 messages are lost.
       </Confirm>
@@ -24,8 +24,8 @@ function shown(over: { typed?: string; blocked?: boolean } = {}) {
   return onConfirm;
 }
 
-test("Enter cannot bypass the typed confirmation (C, nf-tower#256)", async () => {
-  const onConfirm = shown({ typed: "orders" });
+test("Enter cannot bypass the typed confirmation", async () => {
+  const onConfirm = renderDialog({ requiredText: "orders" });
   const name = screen.getByLabelText("Type orders to confirm");
   await userEvent.type(name, "order{Enter}");
   expect(onConfirm).not.toHaveBeenCalled();
@@ -35,12 +35,12 @@ test("Enter cannot bypass the typed confirmation (C, nf-tower#256)", async () =>
 });
 
 test("a blocked action cannot be confirmed", async () => {
-  const onConfirm = shown({ blocked: true });
+  const onConfirm = renderDialog({ blocked: true });
   await userEvent.click(screen.getByRole("button", { name: "Remove" }));
   expect(onConfirm).not.toHaveBeenCalled();
 });
 
 test("Cancel has initial focus", () => {
-  shown();
+  renderDialog();
   expect(screen.getByRole("button", { name: "Cancel" }).hasAttribute("data-autofocus")).toBe(true);
 });

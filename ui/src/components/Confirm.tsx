@@ -13,7 +13,7 @@ interface Props {
   /** Whether the action is destructive. */
   danger?: boolean;
   /** Text that must be typed to confirm data loss. */
-  typed?: string | undefined;
+  requiredText?: string | undefined;
   /** The action is no longer possible, and the dialog explains why. */
   blocked?: boolean;
   pending?: boolean;
@@ -25,10 +25,11 @@ interface Props {
 
 /** A confirmation dialog. Cancel has initial focus, and Enter cannot bypass the typed confirmation. */
 export function Confirm(props: Props) {
-  const { title, children, submit, danger, typed, blocked, pending, error, size, onConfirm, onClose } = props;
+  const { title, children, submit, danger, requiredText, blocked, pending, error, size, onConfirm, onClose } =
+    props;
   const [confirmation, setConfirmation] = useState("");
-  const [refused, setRefused] = useState(false);
-  const matches = typed === undefined || confirmation === typed;
+  const [isRejected, setRejected] = useState(false);
+  const matches = requiredText === undefined || confirmation === requiredText;
   return (
     <Modal
       opened
@@ -40,18 +41,18 @@ export function Confirm(props: Props) {
       <form
         onSubmit={(event) => {
           event.preventDefault();
-          setRefused(!matches);
+          setRejected(!matches);
           if (matches && !blocked) onConfirm();
         }}
       >
         <Stack gap="sm">
           {typeof children === "string" ? <Text size="sm">{children}</Text> : children}
-          {typed !== undefined && (
+          {requiredText !== undefined && (
             <TextInput
-              label={confirmText.type(typed)}
+              label={confirmText.prompt(requiredText)}
               value={confirmation}
               autoComplete="off"
-              error={refused && !matches ? confirmText.mismatch : undefined}
+              error={isRejected && !matches ? confirmText.mismatch : undefined}
               onChange={(event) => setConfirmation(event.currentTarget.value)}
             />
           )}

@@ -9,16 +9,16 @@ export function Conflict({
   children,
   pending,
   onMerge,
-  onKeep,
-  onTake,
+  onKeepMine,
+  onUseTheirs,
 }: {
   /** The other user's changes. */
   children: ReactNode;
   pending: boolean;
   /** Merges both sets of changes. */
   onMerge?: () => void;
-  onKeep: () => void;
-  onTake: () => void;
+  onKeepMine: () => void;
+  onUseTheirs: () => void;
 }) {
   return (
     <Alert color="yellow" icon={<IconGitMerge />} title={text.title} role="alert" data-testid="conflict">
@@ -31,11 +31,11 @@ export function Conflict({
               {text.merge}
             </Button>
           )}
-          <Button size="xs" variant="default" onClick={onTake}>
-            {text.take}
+          <Button size="xs" variant="default" onClick={onUseTheirs}>
+            {text.useTheirs}
           </Button>
-          <Button size="xs" variant="default" loading={pending} onClick={onKeep}>
-            {text.keep}
+          <Button size="xs" variant="default" loading={pending} onClick={onKeepMine}>
+            {text.keepMine}
           </Button>
         </Group>
       </Stack>
@@ -50,17 +50,17 @@ export function ChangedValues({ changes }: { changes: readonly Change[] }) {
     <Table withRowBorders={false} layout="fixed" style={{ overflowWrap: "anywhere" }}>
       <Table.Thead>
         <Table.Tr>
-          <Table.Th>{text.columns.what}</Table.Th>
-          <Table.Th>{text.columns.was}</Table.Th>
-          <Table.Th>{text.columns.is}</Table.Th>
+          <Table.Th>{text.columns.field}</Table.Th>
+          <Table.Th>{text.columns.before}</Table.Th>
+          <Table.Th>{text.columns.current}</Table.Th>
         </Table.Tr>
       </Table.Thead>
       <Table.Tbody>
-        {changes.map(({ what, was, is }) => (
-          <Table.Tr key={what}>
-            <Table.Td>{what}</Table.Td>
-            <Table.Td>{was || "–"}</Table.Td>
-            <Table.Td>{is || "–"}</Table.Td>
+        {changes.map(({ field, before, after }) => (
+          <Table.Tr key={field}>
+            <Table.Td>{field}</Table.Td>
+            <Table.Td>{before || "–"}</Table.Td>
+            <Table.Td>{after || "–"}</Table.Td>
           </Table.Tr>
         ))}
       </Table.Tbody>

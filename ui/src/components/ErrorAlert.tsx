@@ -17,11 +17,11 @@ export function ErrorAlert({ error, retry }: { error: unknown; retry?: (() => vo
   }
   const isUnreachable = problem.isUnreachable;
   const title = isUnreachable ? text.state.unreachable : problem.message || text.state.failed;
-  const copied = [
+  const reportLines = [
     title,
     problem.code,
     problem.hint,
-    ...problem.at.map((fieldError) => `${fieldError.pointer}: ${fieldError.message}`),
+    ...problem.errors.map((fieldError) => `${fieldError.pointer}: ${fieldError.message}`),
   ];
   return (
     <Alert
@@ -32,9 +32,9 @@ export function ErrorAlert({ error, retry }: { error: unknown; retry?: (() => vo
       data-code={problem.code}
     >
       <Stack gap="xs">
-        {problem.at.length > 0 && (
+        {problem.errors.length > 0 && (
           <List size="sm">
-            {problem.at.map((fieldError) => (
+            {problem.errors.map((fieldError) => (
               <List.Item key={fieldError.pointer + fieldError.message}>
                 {fieldError.pointer && <Code>{fieldError.pointer}</Code>}{" "}
                 <ServerMessage>{fieldError.message}</ServerMessage>
@@ -44,7 +44,7 @@ export function ErrorAlert({ error, retry }: { error: unknown; retry?: (() => vo
         )}
         <Text size="sm">
           <ServerMessage>{isUnreachable ? text.state.unreachableHint : problem.hint}</ServerMessage>
-          {isUnreachable && retry && ` ${text.state.triesAgain}`}
+          {isUnreachable && retry && ` ${text.state.autoRetry}`}
         </Text>
         <Group gap="xs">
           {retry && (
@@ -52,10 +52,10 @@ export function ErrorAlert({ error, retry }: { error: unknown; retry?: (() => vo
               {text.state.retry}
             </Button>
           )}
-          <CopyButton value={copied.filter(Boolean).join("\n")}>
-            {({ copied: done, copy }) => (
+          <CopyButton value={reportLines.filter(Boolean).join("\n")}>
+            {({ copied, copy }) => (
               <Button size="xs" variant="subtle" color="red" onClick={copy}>
-                {done ? text.state.copied : text.state.copy}
+                {copied ? text.state.copied : text.state.copy}
               </Button>
             )}
           </CopyButton>

@@ -7,33 +7,33 @@ import classes from "./Findings.module.css";
 
 const text = databaseText.finding;
 
-const LOOKS = {
+const STYLES = {
   fault: { color: "var(--mantine-color-red-light-color)", Icon: IconX },
   warning: { color: "var(--mantine-color-yellow-light-color)", Icon: IconAlertTriangle },
   note: { color: "dimmed", Icon: IconInfoCircle },
 } as const;
 
-const WEIGHTS = ["fault", "warning", "note"] as const;
+const SEVERITIES = ["fault", "warning", "note"] as const;
 
 /** Unmet server prerequisites, most severe first, each with a copyable statement that fixes it. */
 export function Findings({ findings }: { findings: readonly Finding[] }) {
-  return WEIGHTS.map((weight) => {
-    const found = findings.filter((finding) => finding.weight === weight);
-    if (found.length === 0) return null;
-    const { color, Icon } = LOOKS[weight];
+  return SEVERITIES.map((severity) => {
+    const matching = findings.filter((finding) => finding.weight === severity);
+    if (matching.length === 0) return null;
+    const { color, Icon } = STYLES[severity];
     return (
-      <section key={weight} aria-label={text.title[weight]} className={classes["weight"]}>
+      <section key={severity} aria-label={text.title[severity]} className={classes["weight"]}>
         <Text size="xs" fw={700} c={color} className={classes["title"]}>
           <Icon size={14} aria-hidden />
-          {text.title[weight]}
+          {text.title[severity]}
         </Text>
         <List size="sm" spacing="xs" mt={4} listStyleType="none">
-          {found.map((finding) => (
+          {matching.map((finding) => (
             <List.Item key={finding.text}>
               <Text size="sm" style={{ overflowWrap: "anywhere" }}>
                 <ServerMessage>{finding.text}</ServerMessage>
               </Text>
-              {finding.mend != null && <Mend statement={finding.mend} />}
+              {finding.mend != null && <FixStatement statement={finding.mend} />}
             </List.Item>
           ))}
         </List>
@@ -42,7 +42,7 @@ export function Findings({ findings }: { findings: readonly Finding[] }) {
   });
 }
 
-function Mend({ statement }: { statement: string }) {
+function FixStatement({ statement }: { statement: string }) {
   return (
     <div className={classes["mend"]}>
       <Code>{statement}</Code>

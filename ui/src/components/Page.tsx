@@ -5,13 +5,13 @@ import { text } from "../text/en";
 /** The page layout: heading, actions and content. */
 export function Page({
   title,
-  also = "",
+  subtitle = "",
   actions,
   children,
 }: {
   title: string;
   /** A secondary name. */
-  also?: string;
+  subtitle?: string;
   actions?: ReactNode;
   children: ReactNode;
 }) {
@@ -23,7 +23,7 @@ export function Page({
       <Group justify="space-between" gap="sm">
         <Group gap="xs" align="baseline">
           <Title order={1}>{title}</Title>
-          {also !== "" && <Text c="dimmed">{also}</Text>}
+          {subtitle !== "" && <Text c="dimmed">{subtitle}</Text>}
         </Group>
         {actions && <Group gap="xs">{actions}</Group>}
       </Group>

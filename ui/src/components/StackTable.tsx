@@ -7,10 +7,10 @@ export interface Column<T> {
   readonly label: string;
   readonly cell: (row: T) => ReactNode;
   /** The header is for screen readers only, because the cell is self-explanatory. */
-  readonly quiet?: boolean;
+  readonly hideHeader?: boolean;
   /** Omits the inline label in the stacked layout, because the cell is self-explanatory. */
-  readonly plain?: boolean;
-  readonly end?: boolean;
+  readonly hideLabel?: boolean;
+  readonly alignEnd?: boolean;
   readonly width?: number | string;
 }
 
@@ -20,31 +20,36 @@ export function StackTable<T>({
   rows,
   columns,
   rowKey,
-  below,
+  renderExpanded,
 }: {
   label: string;
   rows: readonly T[];
   columns: readonly Column<T>[];
   rowKey: (row: T) => string;
   /** Full-width content expanded below a row. */
-  below?: (row: T) => ReactNode;
+  renderExpanded?: (row: T) => ReactNode;
 }) {
-  const main = columns.find((column) => !column.quiet)?.key;
+  const main = columns.find((column) => !column.hideHeader)?.key;
   return (
     <Paper withBorder className="stack-table">
       <Table role="table" aria-label={label} verticalSpacing={6} highlightOnHover>
         <Table.Thead role="rowgroup">
           <Table.Tr role="row">
             {columns.map((column) => (
-              <th key={column.key} role="columnheader" style={{ width: column.width }} data-end={column.end}>
-                {column.quiet ? <VisuallyHidden>{column.label}</VisuallyHidden> : column.label}
+              <th
+                key={column.key}
+                role="columnheader"
+                style={{ width: column.width }}
+                data-end={column.alignEnd}
+              >
+                {column.hideHeader ? <VisuallyHidden>{column.label}</VisuallyHidden> : column.label}
               </th>
             ))}
           </Table.Tr>
         </Table.Thead>
         <Table.Tbody role="rowgroup">
           {rows.map((row) => {
-            const opened = below?.(row);
+            const expanded = renderExpanded?.(row);
             return (
               <Fragment key={rowKey(row)}>
                 <Table.Tr role="row" data-row={rowKey(row)}>
@@ -53,19 +58,21 @@ export function StackTable<T>({
                       key={column.key}
                       role="cell"
                       data-main={column.key === main || undefined}
-                      data-end={column.end}
+                      data-end={column.alignEnd}
                       data-label={
-                        column.quiet || column.plain || column.key === main ? undefined : column.label
+                        column.hideHeader || column.hideLabel || column.key === main
+                          ? undefined
+                          : column.label
                       }
                     >
                       {column.cell(row)}
                     </td>
                   ))}
                 </Table.Tr>
-                {opened && (
+                {expanded && (
                   <Table.Tr role="row" className="stack-below">
                     <td role="cell" colSpan={columns.length}>
-                      {opened}
+                      {expanded}
                     </td>
                   </Table.Tr>
                 )}

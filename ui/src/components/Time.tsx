@@ -1,12 +1,12 @@
 import { Text, Tooltip } from "@mantine/core";
 import { memo } from "react";
-import { useByNow, useZone } from "../app/clock";
+import { useNowSelector, useZone } from "../app/clock";
 import { absolute, ago } from "../format/time";
 
 /** A relative time. The absolute time is available on hover, focus and copy. */
 export const Ago = memo(function Ago({ ms }: { ms: number | string | null | undefined }) {
   const timeMs = typeof ms === "string" ? Date.parse(ms) : ms;
-  const relativeTime = useByNow((now) => (timeMs == null ? undefined : ago(timeMs, now)));
+  const relativeTime = useNowSelector((now) => (timeMs == null ? undefined : ago(timeMs, now)));
   const zone = useZone((state) => state.zone);
   if (timeMs == null) return <Text span>–</Text>;
   return (
@@ -19,7 +19,7 @@ export const Ago = memo(function Ago({ ms }: { ms: number | string | null | unde
 });
 
 /** An absolute time with its time zone. */
-export function At({ ms }: { ms: number | string | null | undefined }) {
+export function Timestamp({ ms }: { ms: number | string | null | undefined }) {
   const zone = useZone((state) => state.zone);
   if (ms == null) return <Text span>–</Text>;
   const timeMs = typeof ms === "string" ? Date.parse(ms) : ms;

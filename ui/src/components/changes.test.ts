@@ -5,12 +5,12 @@ test("D2: lists each value that was changed concurrently", () => {
   const original = { role: "Viewer", email: "a@example.org", disabled: false };
   const theirs = { ...original, role: "Editor", disabled: true };
   const changes = changesOf(original, theirs, [
-    ["Role", (each) => each.role],
-    ["Email", (each) => each.email],
-    ["May not log in", (each) => (each.disabled ? "yes" : "no")],
+    ["Role", (item) => item.role],
+    ["Email", (item) => item.email],
+    ["May not log in", (item) => (item.disabled ? "yes" : "no")],
   ]);
   expect(changes).toEqual([
-    { what: "Role", was: "Viewer", is: "Editor" },
-    { what: "May not log in", was: "no", is: "yes" },
+    { field: "Role", before: "Viewer", after: "Editor" },
+    { field: "May not log in", before: "no", after: "yes" },
   ]);
 });

@@ -3,15 +3,15 @@ import { useState } from "react";
 import { ServerMessage } from "../components/ServerMessage";
 import { databaseText } from "../text/databases";
 
-const text = databaseText.chosen;
+const text = databaseText.selected;
 
 /** Adds an entry by name, for a table that does not exist yet or a whole schema. */
 export function AddByName({ onAdd }: { onAdd: (name: string) => void }) {
-  const [typed, setTyped] = useState("");
+  const [inputText, setInputText] = useState("");
   const add = () => {
-    if (typed.trim() === "") return;
-    onAdd(typed.trim());
-    setTyped("");
+    if (inputText.trim() === "") return;
+    onAdd(inputText.trim());
+    setInputText("");
   };
   return (
     <Group gap="xs" align="flex-end" wrap="nowrap">
@@ -22,8 +22,8 @@ export function AddByName({ onAdd }: { onAdd: (name: string) => void }) {
         autoComplete="off"
         spellCheck={false}
         style={{ flex: 1, minWidth: 0 }}
-        value={typed}
-        onChange={(event) => setTyped(event.currentTarget.value)}
+        value={inputText}
+        onChange={(event) => setInputText(event.currentTarget.value)}
         onKeyDown={(event) => {
           if (event.key !== "Enter") return;
           // Do not submit the enclosing form.
@@ -34,7 +34,7 @@ export function AddByName({ onAdd }: { onAdd: (name: string) => void }) {
         onBlur={add}
       />
       <Button size="xs" variant="default" onClick={add}>
-        {text.addGo}
+        {text.addSubmit}
       </Button>
     </Group>
   );

@@ -2,14 +2,14 @@ import { Button, Group, NativeSelect, Text } from "@mantine/core";
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { useState, type ReactNode } from "react";
 import { connectionsQuery, documentOf, type Side } from "../api/connections";
-import { sampleOf, type Column } from "../api/discovery";
+import { sampleTable, type Column } from "../api/discovery";
 import { namesOf } from "../format/connection";
 import { member, scalar, type Json, type JsonObject } from "../format/exact";
 import { ErrorAlert } from "../components/ErrorAlert";
 import { ServerMessage } from "../components/ServerMessage";
 import { databaseText } from "../text/databases";
 import { discoveryConfigOf, originOf, namingRulesOf } from "./discoveryConfig";
-import { datasetNameOf, resolveTableName, readName } from "./names";
+import { datasetNameOf, resolveTableName, parseTableName } from "./names";
 
 const text = databaseText.columns;
 
@@ -26,10 +26,10 @@ interface Props {
   /** The target table as configured. May contain placeholders. */
   readonly table: string;
   /** The label of the button that queries both servers. */
-  readonly go: string;
-  readonly onFound?: (sides: ColumnPair) => void;
+  readonly submitLabel: string;
+  readonly onLoad?: (columns: ColumnPair) => void;
   /** Renders the result. */
-  readonly children: (sides: ColumnPair) => ReactNode;
+  readonly children: (columns: ColumnPair) => ReactNode;
 }
 
 /** The tables that a source lists explicitly. */
@@ -39,32 +39,36 @@ function tablesOf(source: Json | undefined): string[] {
 }
 
 /** Lets the user select a source table, then loads its columns and those of the target table. */
-export function ColumnLookup({ side, document, table, go, onFound, children }: Props) {
+export function ColumnLookup({ side, document, table, submitLabel, onLoad, children }: Props) {
   const { data } = useQuery(connectionsQuery("sources", { page: 1, limit: 200 }));
   const sources = (data?.data ?? []).map(documentOf).filter((source) => tablesOf(source).length > 0);
   const [id, setId] = useState<string>();
   const [name, setName] = useState<string>();
-  const source = sources.find((each) => scalar(member(each, "id")) === id) ?? sources[0];
+  const source = sources.find((source) => scalar(member(source, "id")) === id) ?? sources[0];
   const tables = tablesOf(source);
-  const tableName = tables.find((each) => each === name) ?? tables[0] ?? "";
-  const look = useMutation({
+  const tableName = tables.find((table) => table === name) ?? tables[0] ?? "";
+  const lookup = useMutation({
     mutationFn: async (): Promise<ColumnPair> => {
       const from = namingRulesOf("sources", source ?? {});
       const to = namingRulesOf(side, document);
-      const read = readName(tableName, from.quote);
-      const written = readName(table, to.quote);
-      if (!source || !read || !written) return { source: [], target: [] };
-      const [ours, theirs] = await Promise.all([
-        sampleOf("sources", discoveryConfigOf("sources", source), datasetNameOf(read, from.home)),
-        sampleOf(
+      const sourceName = parseTableName(tableName, from.quote);
+      const targetName = parseTableName(table, to.quote);
+      if (!source || !sourceName || !targetName) return { source: [], target: [] };
+      const [sourceSample, targetSample] = await Promise.all([
+        sampleTable(
+          "sources",
+          discoveryConfigOf("sources", source),
+          datasetNameOf(sourceName, from.defaultSchema),
+        ),
+        sampleTable(
           side,
           discoveryConfigOf(side, document),
-          datasetNameOf(resolveTableName(written, originOf(source, read)), to.home),
+          datasetNameOf(resolveTableName(targetName, originOf(source, sourceName)), to.defaultSchema),
         ),
       ]);
-      return { source: ours.columns, target: theirs.columns };
+      return { source: sourceSample.columns, target: targetSample.columns };
     },
-    ...(onFound ? { onSuccess: onFound } : {}),
+    ...(onLoad ? { onSuccess: onLoad } : {}),
   });
   if (!source) return <Text size="xs">{text.noSource}</Text>;
   return (
@@ -75,7 +79,10 @@ export function ColumnLookup({ side, document, table, go, onFound, children }: P
           label={text.source}
           value={scalar(member(source, "id"))}
           onChange={(event) => setId(event.currentTarget.value)}
-          data={sources.map((each) => ({ value: scalar(member(each, "id")), label: namesOf(each).title }))}
+          data={sources.map((source) => ({
+            value: scalar(member(source, "id")),
+            label: namesOf(source).title,
+          }))}
           style={{ flex: "1 1 130px" }}
         />
         <NativeSelect
@@ -86,17 +93,17 @@ export function ColumnLookup({ side, document, table, go, onFound, children }: P
           data={tables}
           style={{ flex: "1 1 130px" }}
         />
-        <Button size="xs" variant="light" loading={look.isPending} onClick={() => look.mutate()}>
-          {go}
+        <Button size="xs" variant="light" loading={lookup.isPending} onClick={() => lookup.mutate()}>
+          {submitLabel}
         </Button>
       </Group>
-      {look.error && <ErrorAlert error={look.error} />}
-      {look.data?.source.length === 0 && (
+      {lookup.error && <ErrorAlert error={lookup.error} />}
+      {lookup.data?.source.length === 0 && (
         <Text size="xs" role="status">
           <ServerMessage>{text.noColumns(tableName)}</ServerMessage>
         </Text>
       )}
-      {look.data && look.data.source.length > 0 && children(look.data)}
+      {lookup.data && lookup.data.source.length > 0 && children(lookup.data)}
     </>
   );
 }

@@ -5,35 +5,35 @@ import type { Json } from "../format/exact";
 import { databaseText } from "../text/databases";
 import { remapColumn, targetOf } from "./columns";
 import type { ColumnPair } from "./ColumnLookup";
-import { fits, unmappedColumns } from "./match";
+import { canHoldMapped, unmappedColumns } from "./match";
 
 const text = databaseText.columns;
 
 /** The option value for a skipped column. */
-const NOWHERE = "";
+const SKIPPED = "";
 
 /** Formats a column's type for display. */
 export const typeOf = ({ native, kind, list }: Column) => native || `${kind}${list ? "[]" : ""}`;
 
 /** Each source column with its target column and any type mismatch. */
 export function ColumnMatches({
-  sides: { source, target },
+  columns: { source, target },
   value,
   onChange,
 }: {
-  sides: ColumnPair;
+  columns: ColumnPair;
   value: Json | undefined;
   onChange: (next: Json | undefined) => void;
 }) {
   const entries = Array.isArray(value) ? value : [];
-  const isMade = target.length === 0;
-  const columnNames = (isMade ? source : target).map((column) => column.name);
-  const filled = new Set(source.flatMap(({ name }) => targetOf(entries, name) ?? []));
-  const empty = unmappedColumns(target, filled);
+  const willCreateTable = target.length === 0;
+  const columnNames = (willCreateTable ? source : target).map((column) => column.name);
+  const mapped = new Set(source.flatMap(({ name }) => targetOf(entries, name) ?? []));
+  const unmapped = unmappedColumns(target, mapped);
   if (source.length === 0) return null;
   return (
     <>
-      {isMade && <Text size="xs">{text.missing}</Text>}
+      {willCreateTable && <Text size="xs">{text.missing}</Text>}
       <Table fz="sm" verticalSpacing={4} layout="fixed" aria-label={text.label}>
         <Table.Thead>
           <Table.Tr>
@@ -44,7 +44,7 @@ export function ColumnMatches({
         <Table.Tbody>
           {source.map((column) => {
             const to = targetOf(entries, column.name);
-            const found = target.find((each) => each.name === to);
+            const targetColumn = target.find((item) => item.name === to);
             const names = to === undefined || columnNames.includes(to) ? columnNames : [...columnNames, to];
             return (
               <Table.Tr key={column.name} data-column={column.name}>
@@ -58,19 +58,24 @@ export function ColumnMatches({
                   <NativeSelect
                     size="xs"
                     aria-label={text.target(column.name)}
-                    value={to ?? NOWHERE}
+                    value={to ?? SKIPPED}
                     onChange={({ currentTarget: { value: next } }) => {
-                      const all = remapColumn(entries, column, next === NOWHERE ? undefined : next, target);
-                      onChange(all.length === 0 ? undefined : all);
+                      const remapped = remapColumn(
+                        entries,
+                        column,
+                        next === SKIPPED ? undefined : next,
+                        target,
+                      );
+                      onChange(remapped.length === 0 ? undefined : remapped);
                     }}
                     data={[
-                      { value: NOWHERE, label: text.leave },
+                      { value: SKIPPED, label: text.skip },
                       ...names.map((name) => ({ value: name, label: name })),
                     ]}
                   />
-                  {found && !fits(column, found) && (
+                  {targetColumn && !canHoldMapped(column, targetColumn) && (
                     <Text size="xs" c="var(--mantine-color-yellow-light-color)" mt={2}>
-                      <IconAlertTriangle size={12} aria-hidden /> {describeMismatch(column, found)}
+                      <IconAlertTriangle size={12} aria-hidden /> {describeMismatch(column, targetColumn)}
                     </Text>
                   )}
                 </Table.Td>
@@ -79,9 +84,9 @@ export function ColumnMatches({
           })}
         </Table.Tbody>
       </Table>
-      {empty.length > 0 && (
+      {unmapped.length > 0 && (
         <Text size="xs" role="status">
-          {text.unfilled(empty.join(", "))}
+          {text.unmapped(unmapped.join(", "))}
         </Text>
       )}
     </>
@@ -89,4 +94,4 @@ export function ColumnMatches({
 }
 
 const describeMismatch = (from: Column, to: Column) =>
-  from.kind === "bytes" ? text.bytes : text.misfit(typeOf(from), typeOf(to));
+  from.kind === "bytes" ? text.bytes : text.typeMismatch(typeOf(from), typeOf(to));

@@ -24,9 +24,9 @@ export function ColumnsField({
 }: FieldProps & { side: Side; document: JsonObject }) {
   const { readOnly } = useInput(props);
   const table = scalar(member(member(document, "config"), "table"));
-  const isOne = table !== "" && !table.includes("{");
-  const coming = useContext(IncomingMessageContext);
-  const take = ({ source, target }: ColumnPair) => {
+  const isSingleTable = table !== "" && !table.includes("{");
+  const incoming = useContext(IncomingMessageContext);
+  const applySuggestions = ({ source, target }: ColumnPair) => {
     // A table that does not exist yet gets the source's column names.
     const matches = suggestMatches(source, target.length > 0 ? target : source);
     if (source.length > 0) props.onChange(entriesOf(matches, target) as unknown as Json);
@@ -41,19 +41,25 @@ export function ColumnsField({
           <Text size="xs" c="dimmed">
             <ServerMessage>{text.hint}</ServerMessage>
           </Text>
-          {!isOne ? (
+          {!isSingleTable ? (
             <Text size="xs">
               <ServerMessage>{text.needsTable}</ServerMessage>
             </Text>
           ) : (
-            <ColumnLookup side={side} document={document} table={table} go={text.go} onFound={take}>
-              {(sides) => <ColumnMatches sides={sides} value={props.value} onChange={props.onChange} />}
+            <ColumnLookup
+              side={side}
+              document={document}
+              table={table}
+              submitLabel={text.suggest}
+              onLoad={applySuggestions}
+            >
+              {(columns) => <ColumnMatches columns={columns} value={props.value} onChange={props.onChange} />}
             </ColumnLookup>
           )}
         </Stack>
       )}
-      {coming?.place &&
-        isOne &&
+      {incoming?.container &&
+        isSingleTable &&
         !readOnly &&
         createPortal(
           <ColumnsFromMessage
@@ -61,11 +67,11 @@ export function ColumnsField({
             side={side}
             document={document}
             table={table}
-            fields={coming.fields}
+            fields={incoming.fields}
             value={props.value}
             onChange={props.onChange}
           />,
-          coming.place,
+          incoming.container,
         )}
       <ManualColumns {...props} />
     </Stack>
@@ -75,15 +81,15 @@ export function ColumnsField({
 /** The full form for each column, collapsed because it can be long. */
 function ManualColumns(props: FieldProps) {
   const { problems } = useContext(FormContext);
-  const isWrong = problems.some((problem) => problem.pointer.startsWith(props.pointer));
+  const hasError = problems.some((problem) => problem.pointer.startsWith(props.pointer));
   const [isOpen, { toggle }] = useDisclosure(false);
   const columns = Array.isArray(props.value) ? props.value.length : 0;
   return (
     <Box data-fold>
-      <Button size="compact-sm" variant="subtle" aria-expanded={isOpen || isWrong} onClick={toggle} mb="xs">
-        {text.byHand(columns)}
+      <Button size="compact-sm" variant="subtle" aria-expanded={isOpen || hasError} onClick={toggle} mb="xs">
+        {text.manual(columns)}
       </Button>
-      <Collapse expanded={isOpen || isWrong}>
+      <Collapse expanded={isOpen || hasError}>
         <SchemaField {...props} />
       </Collapse>
     </Box>

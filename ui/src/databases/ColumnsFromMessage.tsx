@@ -1,7 +1,7 @@
 import { Button, Stack } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import type { Side } from "../api/connections";
-import { sampleOf } from "../api/discovery";
+import { sampleTable } from "../api/discovery";
 import type { Json, JsonObject } from "../format/exact";
 import { ErrorAlert } from "../components/ErrorAlert";
 import { databaseText } from "../text/databases";
@@ -11,7 +11,7 @@ import type { ColumnPair } from "./ColumnLookup";
 import { suggestMatches } from "./match";
 import { ColumnMatches } from "./ColumnMatches";
 import { columnsOf } from "./message";
-import { datasetNameOf, readName } from "./names";
+import { datasetNameOf, parseTableName } from "./names";
 
 /** Suggests an editable column mapping from the fields of the sample message. */
 export function ColumnsFromMessage({
@@ -29,13 +29,14 @@ export function ColumnsFromMessage({
   value: Json | undefined;
   onChange: (next: Json | undefined) => void;
 }) {
-  const look = useMutation({
+  const lookup = useMutation({
     mutationFn: async (): Promise<ColumnPair> => {
-      const { quote, home } = namingRulesOf(side, document);
-      const name = readName(table, quote);
-      const found =
-        name && (await sampleOf(side, discoveryConfigOf(side, document), datasetNameOf(name, home)));
-      return { source: columnsOf(fields), target: found?.columns ?? [] };
+      const { quote, defaultSchema } = namingRulesOf(side, document);
+      const name = parseTableName(table, quote);
+      const sample =
+        name &&
+        (await sampleTable(side, discoveryConfigOf(side, document), datasetNameOf(name, defaultSchema)));
+      return { source: columnsOf(fields), target: sample?.columns ?? [] };
     },
     onSuccess: ({ source, target }) => {
       const matches = suggestMatches(source, target.length > 0 ? target : source);
@@ -44,11 +45,11 @@ export function ColumnsFromMessage({
   });
   return (
     <Stack gap="xs">
-      <Button size="compact-sm" loading={look.isPending} onClick={() => look.mutate()}>
+      <Button size="compact-sm" loading={lookup.isPending} onClick={() => lookup.mutate()}>
         {databaseText.columns.fromMessage}
       </Button>
-      {look.error && <ErrorAlert error={look.error} />}
-      {look.data && <ColumnMatches sides={look.data} value={value} onChange={onChange} />}
+      {lookup.error && <ErrorAlert error={lookup.error} />}
+      {lookup.data && <ColumnMatches columns={lookup.data} value={value} onChange={onChange} />}
     </Stack>
   );
 }

@@ -8,29 +8,29 @@ import type { Listing } from "./useListing";
 const text = databaseText.list;
 
 /** The button that lists the server's tables, and its error. */
-export function ListTablesButton({ listing, label = text.ask }: { listing: Listing; label?: string }) {
-  const { query, isFilled, isStale, ask } = listing;
-  const isThere = query.data !== undefined;
+export function ListTablesButton({ listing, label = text.load }: { listing: Listing; label?: string }) {
+  const { query, hasAddress, isStale, load } = listing;
+  const isLoaded = query.data !== undefined;
   return (
     <>
       <Group gap="xs">
         <ActionButton
           operation="discover"
           size="compact-sm"
-          variant={isThere && !isStale ? "subtle" : "light"}
-          leftSection={isThere ? <IconRefresh size={14} aria-hidden /> : <IconTable size={14} aria-hidden />}
-          disabled={!isFilled}
+          variant={isLoaded && !isStale ? "subtle" : "light"}
+          leftSection={isLoaded ? <IconRefresh size={14} aria-hidden /> : <IconTable size={14} aria-hidden />}
+          disabled={!hasAddress}
           loading={query.isFetching}
-          onClick={ask}
+          onClick={load}
         >
-          {isThere ? text.again : label}
+          {isLoaded ? text.refresh : label}
         </ActionButton>
-        {!isFilled && (
+        {!hasAddress && (
           <Text size="xs" c="dimmed">
-            {text.unfilled}
+            {text.missingAddress}
           </Text>
         )}
-        {isThere && isStale && (
+        {isLoaded && isStale && (
           <Text size="xs" role="status">
             {text.stale}
           </Text>

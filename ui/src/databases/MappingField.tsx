@@ -7,7 +7,7 @@ import { ServerMessage } from "../components/ServerMessage";
 import { databaseText } from "../text/databases";
 import { ColumnLookup, type ColumnPair } from "./ColumnLookup";
 import { typeOf } from "./ColumnMatches";
-import { normalizeName, holds, unmappedColumns } from "./match";
+import { normalizeName, canHold, unmappedColumns } from "./match";
 
 const text = databaseText.columns;
 
@@ -15,7 +15,7 @@ const text = databaseText.columns;
 export function MappingField({
   side,
   document,
-  table: usual,
+  table: defaultTable,
   ...props
 }: FieldProps & {
   side: Side;
@@ -24,7 +24,7 @@ export function MappingField({
   table: string;
 }) {
   const configValue = (name: string) => scalar(member(member(document, "config"), name));
-  const table = configValue("table") || usual;
+  const table = configValue("table") || defaultTable;
   const byName = configValue("mapping") === "auto" || (configValue("mapping") === "" && table.includes("{"));
   return (
     <Stack gap="xs">
@@ -34,8 +34,10 @@ export function MappingField({
           <Text size="sm" fw={600}>
             {text.compare}
           </Text>
-          <ColumnLookup side={side} document={document} table={table} go={text.compareGo}>
-            {(sides) => <Compared sides={sides} fresh={configValue("on_new_column") || "add"} />}
+          <ColumnLookup side={side} document={document} table={table} submitLabel={text.compareSubmit}>
+            {(columns) => (
+              <ColumnComparison columns={columns} onNewColumn={configValue("on_new_column") || "add"} />
+            )}
           </ColumnLookup>
         </Stack>
       )}
@@ -43,10 +45,16 @@ export function MappingField({
   );
 }
 
-function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fresh: string }) {
+function ColumnComparison({
+  columns: { source, target },
+  onNewColumn,
+}: {
+  columns: ColumnPair;
+  onNewColumn: string;
+}) {
   if (target.length === 0) return <Text size="xs">{text.missing}</Text>;
   const names = new Set(source.map((column) => column.name));
-  const empty = unmappedColumns(target, names);
+  const unmapped = unmappedColumns(target, names);
   return (
     <>
       <Table fz="sm" verticalSpacing={4} layout="fixed" aria-label={text.label}>
@@ -58,11 +66,14 @@ function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fre
         </Table.Thead>
         <Table.Tbody style={{ overflowWrap: "anywhere" }}>
           {source.map((column) => {
-            const found = target.find((each) => each.name === column.name);
+            const targetColumn = target.find((item) => item.name === column.name);
             const similar = target.find(
-              (each) => !names.has(each.name) && normalizeName(each.name) === normalizeName(column.name),
+              (item) => !names.has(item.name) && normalizeName(item.name) === normalizeName(column.name),
             );
-            const wrong = found && !holds(column, found) && text.misfit(typeOf(column), typeOf(found));
+            const mismatch =
+              targetColumn &&
+              !canHold(column, targetColumn) &&
+              text.typeMismatch(typeOf(column), typeOf(targetColumn));
             return (
               <Table.Tr key={column.name} data-column={column.name}>
                 <Table.Td>
@@ -72,11 +83,13 @@ function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fre
                   </Text>
                 </Table.Td>
                 <Table.Td>
-                  {found ? found.name : (text.fresh[fresh] ?? fresh)}
-                  {(wrong || similar) && (
+                  {targetColumn ? targetColumn.name : (text.onNewColumn[onNewColumn] ?? onNewColumn)}
+                  {(mismatch || similar) && (
                     <Text size="xs" c="var(--mantine-color-yellow-light-color)">
                       <IconAlertTriangle size={12} aria-hidden />{" "}
-                      <ServerMessage>{wrong || text.alike(similar?.name ?? "", column.name)}</ServerMessage>
+                      <ServerMessage>
+                        {mismatch || text.similarColumn(similar?.name ?? "", column.name)}
+                      </ServerMessage>
                     </Text>
                   )}
                 </Table.Td>
@@ -85,9 +98,9 @@ function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fre
           })}
         </Table.Tbody>
       </Table>
-      {empty.length > 0 && (
+      {unmapped.length > 0 && (
         <Text size="xs" role="status">
-          {text.unfilled(empty.join(", "))}
+          {text.unmapped(unmapped.join(", "))}
         </Text>
       )}
     </>

@@ -9,19 +9,19 @@ import { databaseText } from "../text/databases";
 import { Catalog, type TableSelection, type NamingRules } from "./tableSelection";
 import { SampleRows } from "./SampleRows";
 
-const text = databaseText.chosen;
+const text = databaseText.selected;
 
 /** Number of entries shown initially. */
-const SHOWN = 12;
+const MAX_SHOWN = 12;
 
 interface Props {
   readonly pointer: string;
-  readonly chosen: TableSelection;
-  readonly place: NamingRules;
+  readonly selection: TableSelection;
+  readonly namingRules: NamingRules;
   /** The server's tables, once listed. */
   readonly datasets: readonly Dataset[] | undefined;
   /** The configuration used for listing, if the server supports previews. */
-  readonly asked: string | undefined;
+  readonly listedConfig: string | undefined;
   readonly readOnly: boolean;
   readonly onChange: (next: readonly string[]) => void;
 }
@@ -29,22 +29,30 @@ interface Props {
 /**
  * The configured tables as written, with a preview for those that exist and a warning for those that do not.
  */
-export function SelectedTables({ pointer, chosen, place, datasets, asked, readOnly, onChange }: Props) {
+export function SelectedTables({
+  pointer,
+  selection,
+  namingRules,
+  datasets,
+  listedConfig,
+  readOnly,
+  onChange,
+}: Props) {
   const { problems } = useContext(FormContext);
-  const { entries } = chosen;
-  const [isWhole, setWhole] = useState(false);
+  const { entries } = selection;
+  const [showAll, setShowAll] = useState(false);
   const [open, setOpen] = useState<string>();
-  const catalog = useMemo(() => datasets && new Catalog(datasets, place), [datasets, place]);
+  const catalog = useMemo(() => datasets && new Catalog(datasets, namingRules), [datasets, namingRules]);
   // Sort problems first, so that they are not hidden.
-  const order = useMemo(() => {
+  const sorted = useMemo(() => {
     const all = entries.map((entry, index) => ({
       entry,
-      at: index,
+      index,
       isMissing: catalog?.has(entry) === false,
     }));
-    return [...all.filter((each) => each.isMissing), ...all.filter((each) => !each.isMissing)];
+    return [...all.filter((item) => item.isMissing), ...all.filter((item) => !item.isMissing)];
   }, [entries, catalog]);
-  const shown = isWhole ? order : order.slice(0, SHOWN);
+  const shown = showAll ? sorted : sorted.slice(0, MAX_SHOWN);
   return (
     <Stack gap={6}>
       <Text size="sm" fw={600} role="status">
@@ -52,12 +60,12 @@ export function SelectedTables({ pointer, chosen, place, datasets, asked, readOn
       </Text>
       {entries.length > 0 && (
         <Stack component="ul" gap={4} m={0} p={0} style={{ listStyle: "none" }}>
-          {shown.map(({ entry, at, isMissing }) => {
+          {shown.map(({ entry, index, isMissing }) => {
             const table = catalog?.find(entry);
             const name = table && `${table.schema}.${table.name}`;
-            const wrong = problems.find((problem) => problem.pointer === childPointer(pointer, at));
+            const error = problems.find((problem) => problem.pointer === childPointer(pointer, index));
             return (
-              <li key={`${at} ${entry}`} id={childPointer(pointer, at)} tabIndex={-1}>
+              <li key={`${index} ${entry}`} id={childPointer(pointer, index)} tabIndex={-1}>
                 <Group gap="xs" wrap="nowrap">
                   <Code style={{ overflowWrap: "anywhere" }}>{entry}</Code>
                   {isMissing && (
@@ -66,7 +74,7 @@ export function SelectedTables({ pointer, chosen, place, datasets, asked, readOn
                     </Badge>
                   )}
                   <Group gap={4} wrap="nowrap" ml="auto">
-                    {name !== undefined && asked !== undefined && (
+                    {name !== undefined && listedConfig !== undefined && (
                       <Button
                         size="compact-xs"
                         variant="subtle"
@@ -83,30 +91,30 @@ export function SelectedTables({ pointer, chosen, place, datasets, asked, readOn
                         color="gray"
                         size="sm"
                         aria-label={text.remove(entry)}
-                        onClick={() => onChange(entries.toSpliced(at, 1))}
+                        onClick={() => onChange(entries.toSpliced(index, 1))}
                       >
                         <IconX size={14} aria-hidden />
                       </ActionIcon>
                     )}
                   </Group>
                 </Group>
-                {wrong && (
+                {error && (
                   <Text size="xs" c="red" role="alert">
-                    <ServerMessage>{wrong.message}</ServerMessage>
+                    <ServerMessage>{error.message}</ServerMessage>
                   </Text>
                 )}
-                {name !== undefined && open === name && asked !== undefined && (
-                  <SampleRows asked={asked} name={name} />
+                {name !== undefined && open === name && listedConfig !== undefined && (
+                  <SampleRows config={listedConfig} name={name} />
                 )}
               </li>
             );
           })}
         </Stack>
       )}
-      {order.length > shown.length && (
+      {sorted.length > shown.length && (
         <Group>
-          <Button size="compact-xs" variant="subtle" onClick={() => setWhole(true)}>
-            {text.more(order.length - shown.length)}
+          <Button size="compact-xs" variant="subtle" onClick={() => setShowAll(true)}>
+            {text.more(sorted.length - shown.length)}
           </Button>
         </Group>
       )}

@@ -13,7 +13,7 @@ import { formatTableName } from "./names";
 import { TableList } from "./TableList";
 import { useListing } from "./useListing";
 
-const text = databaseText.one;
+const text = databaseText.picker;
 
 /** A sink's target table: typed, possibly with placeholders, or selected from the existing tables. */
 export function TableField({ side, document, ...props }: FieldProps & { side: Side; document: JsonObject }) {
@@ -21,9 +21,9 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
   const [isOpen, { open, close }] = useDisclosure(false);
   const listing = useListing(side, document);
   const namingRules = namingRulesOf(side, document);
-  const chosen = new TableSelection([scalar(props.value)], namingRules);
+  const selection = new TableSelection([scalar(props.value)], namingRules);
   const datasets = listing.query.data;
-  const { setPlace } = useContext(IncomingMessageContext) ?? {};
+  const { setContainer } = useContext(IncomingMessageContext) ?? {};
   return (
     <Stack gap="xs">
       <SchemaField {...props} />
@@ -34,7 +34,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
             variant="light"
             onClick={() => {
               open();
-              if (listing.isFilled && datasets === undefined) listing.ask();
+              if (listing.hasAddress && datasets === undefined) listing.load();
             }}
           >
             {text.choose}
@@ -47,14 +47,14 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
           {datasets !== undefined && datasets.length > 0 && (
             <TableList
               datasets={datasets}
-              by={(row) => (row.table ? chosen.by(row.table) : undefined)}
+              selectedBy={(row) => (row.table ? selection.selectedBy(row.table) : undefined)}
               onToggle={({ table }) => {
                 if (!table) return;
                 props.onChange(formatTableName(table, namingRules.quote));
                 // Close the list so that it does not push the next field out of view.
-                if (setPlace) close();
+                if (setContainer) close();
               }}
-              several={false}
+              multiple={false}
             />
           )}
           <Group>
@@ -64,7 +64,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
           </Group>
         </>
       )}
-      {setPlace && <div ref={setPlace} />}
+      {setContainer && <div ref={setContainer} />}
     </Stack>
   );
 }

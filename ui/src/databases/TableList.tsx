@@ -16,40 +16,47 @@ const ROW_PX = 32;
 interface Props {
   readonly datasets: readonly Dataset[];
   /** Whether and how a table or schema is selected. */
-  readonly by: (row: Row) => SelectedBy | undefined;
+  readonly selectedBy: (row: Row) => SelectedBy | undefined;
   readonly onToggle: (row: Row) => void;
   /** Allows selecting multiple tables and whole schemas. */
-  readonly several: boolean;
+  readonly multiple: boolean;
   readonly readOnly?: boolean;
   /** Actions on all search results. */
-  readonly beside?: (found: readonly Dataset[]) => ReactNode;
+  readonly renderActions?: (matches: readonly Dataset[]) => ReactNode;
 }
 
 /** A searchable list of tables grouped by schema. Virtualized, because there can be thousands. */
-export function TableList({ datasets, by, onToggle, several, readOnly = false, beside }: Props) {
-  const [typed, setTyped] = useState("");
-  const rows = useMemo(() => matchingRows(datasets, typed), [datasets, typed]);
-  const found = useMemo(() => rows.flatMap((row) => (row.table ? [row.table] : [])), [rows]);
+export function TableList({
+  datasets,
+  selectedBy,
+  onToggle,
+  multiple,
+  readOnly = false,
+  renderActions,
+}: Props) {
+  const [inputText, setInputText] = useState("");
+  const rows = useMemo(() => matchingRows(datasets, inputText), [datasets, inputText]);
+  const matches = useMemo(() => rows.flatMap((row) => (row.table ? [row.table] : [])), [rows]);
   const [requestedIndex, setActive] = useState(0);
   const active = Math.min(requestedIndex, rows.length - 1);
   const containerRef = useRef<HTMLDivElement>(null);
   const id = useId();
   // eslint-disable-next-line react-hooks/incompatible-library -- The compiler is not used.
-  const seen = useVirtualizer({
+  const virtualizer = useVirtualizer({
     count: rows.length,
     getScrollElement: () => containerRef.current,
     estimateSize: () => ROW_PX,
     overscan: 12,
     getItemKey: (index) => rows[index]?.key ?? index,
   });
-  const go = (index: number) => {
+  const moveTo = (index: number) => {
     const next = Math.max(0, Math.min(index, rows.length - 1));
     setActive(next);
-    seen.scrollToIndex(next);
+    virtualizer.scrollToIndex(next);
   };
   const choose = (index: number) => {
     const row = rows[index];
-    if (!row || readOnly || (!several && !row.table)) return;
+    if (!row || readOnly || (!multiple && !row.table)) return;
     onToggle(row);
   };
   const onKeyDown = (event: KeyboardEvent) => {
@@ -63,7 +70,7 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
       End: rows.length - 1,
     };
     const to = moves[event.key];
-    if (to !== undefined) go(to);
+    if (to !== undefined) moveTo(to);
     else if (event.key === " " || event.key === "Enter") choose(active);
     else return;
     event.preventDefault();
@@ -78,11 +85,11 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
           placeholder={text.search}
           leftSection={<IconSearch size={14} aria-hidden />}
           style={{ flex: "1 1 160px" }}
-          value={typed}
+          value={inputText}
           onChange={(event) => {
-            setTyped(event.currentTarget.value);
+            setInputText(event.currentTarget.value);
             setActive(0);
-            seen.scrollToOffset(0);
+            virtualizer.scrollToOffset(0);
           }}
           onKeyDown={(event) => {
             // Searching must not submit the enclosing form.
@@ -101,15 +108,15 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
           }}
         />
         <Text size="xs" c="dimmed" role="status">
-          {text.found(found.length, datasets.length)}
+          {text.matchCount(matches.length, datasets.length)}
         </Text>
-        {beside?.(found)}
+        {renderActions?.(matches)}
       </Group>
       <div
         ref={containerRef}
         {...(rows.length > 0 ? { role: "listbox" } : { role: "group" })}
         aria-label={text.label}
-        aria-multiselectable={(rows.length > 0 && several) || undefined}
+        aria-multiselectable={(rows.length > 0 && multiple) || undefined}
         aria-describedby={`${id}keys`}
         aria-activedescendant={rows.length > 0 ? `${id}${active}` : undefined}
         tabIndex={0}
@@ -117,18 +124,18 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
         style={{ height: Math.min(10, Math.max(rows.length, 1)) * ROW_PX + 2 }}
         onKeyDown={onKeyDown}
       >
-        <div role="presentation" style={{ height: seen.getTotalSize(), position: "relative" }}>
-          {seen.getVirtualItems().map(({ index, start, key }) => {
+        <div role="presentation" style={{ height: virtualizer.getTotalSize(), position: "relative" }}>
+          {virtualizer.getVirtualItems().map(({ index, start, key }) => {
             const row = rows[index];
             if (!row) return null;
-            const how = by(row);
+            const selectedVia = selectedBy(row);
             return (
               <div
                 key={key}
                 id={`${id}${index}`}
                 role="option"
-                aria-selected={how !== undefined}
-                aria-disabled={readOnly || (!several && !row.table) || undefined}
+                aria-selected={selectedVia !== undefined}
+                aria-disabled={readOnly || (!multiple && !row.table) || undefined}
                 aria-posinset={index + 1}
                 aria-setsize={rows.length}
                 data-active={index === active || undefined}
@@ -140,28 +147,41 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
                   choose(index);
                 }}
               >
-                {(several || row.table) && (
-                  <span className="tables-box" data-round={!several || undefined} data-by={how} aria-hidden />
+                {(multiple || row.table) && (
+                  <span
+                    className="tables-box"
+                    data-round={!multiple || undefined}
+                    data-by={selectedVia}
+                    aria-hidden
+                  />
                 )}
-                <Line row={row} how={how} several={several} />
+                <Line row={row} selectedVia={selectedVia} multiple={multiple} />
               </div>
             );
           })}
         </div>
       </div>
       <Text size="xs" c="dimmed" id={`${id}keys`}>
-        {several ? text.keys : text.keysOne}
+        {multiple ? text.keyboardHint : text.keyboardHintSingle}
       </Text>
     </div>
   );
 }
 
 /** A row: a table's name and size, or a schema's name and table count. */
-function Line({ row, how, several }: { row: Row; how: SelectedBy | undefined; several: boolean }) {
+function Line({
+  row,
+  selectedVia,
+  multiple,
+}: {
+  row: Row;
+  selectedVia: SelectedBy | undefined;
+  multiple: boolean;
+}) {
   if (!row.table) {
     return (
       <>
-        <span className="tables-name">{several ? text.all(row.schema) : row.schema}</span>
+        <span className="tables-name">{multiple ? text.all(row.schema) : row.schema}</span>
         <span className="tables-more">{text.allHint(row.tables)}</span>
       </>
     );
@@ -178,7 +198,9 @@ function Line({ row, how, several }: { row: Row; how: SelectedBy | undefined; se
           <IconAlertTriangle size={14} role="img" aria-label={findingsText} />
         </span>
       )}
-      <span className="tables-more">{how === "schema" ? text.bySchema : !rows ? "" : text.rows(rows)}</span>
+      <span className="tables-more">
+        {selectedVia === "schema" ? text.bySchema : !rows ? "" : text.rows(rows)}
+      </span>
     </>
   );
 }

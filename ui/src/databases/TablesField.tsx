@@ -21,26 +21,26 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
   const { readOnly } = useInput(props);
   const { value, onChange } = props;
   const listing = useListing(side, document);
-  const { quote, home } = namingRulesOf(side, document);
-  const namingRules = useMemo(() => ({ quote, home }), [quote, home]);
-  const chosen = useMemo(
+  const { quote, defaultSchema } = namingRulesOf(side, document);
+  const namingRules = useMemo(() => ({ quote, defaultSchema }), [quote, defaultSchema]);
+  const selection = useMemo(
     () => new TableSelection(Array.isArray(value) ? value.map(scalar) : [], namingRules),
     [value, namingRules],
   );
   const set = (next: readonly string[]) => onChange(next.length === 0 ? undefined : [...next]);
-  const by = (row: Row) => {
-    if (row.table) return chosen.by(row.table);
-    return chosen.all(row.schema) ? "name" : undefined;
+  const selectedBy = (row: Row) => {
+    if (row.table) return selection.selectedBy(row.table);
+    return selection.hasSchema(row.schema) ? "name" : undefined;
   };
   const toggle = ({ schema, table }: Row) => {
     // A table included through its schema cannot be deselected individually.
-    if (table && chosen.by(table) === "schema") return;
-    set(table ? chosen.toggled(table) : chosen.toggledAll(schema));
+    if (table && selection.selectedBy(table) === "schema") return;
+    set(table ? selection.toggled(table) : selection.toggledSchema(schema));
   };
-  const tickAll = (found: readonly Dataset[]) => {
-    const unselected = found.filter((table) => chosen.by(table) === undefined);
+  const selectAll = (matches: readonly Dataset[]) => {
+    const unselected = matches.filter((table) => selection.selectedBy(table) === undefined);
     const added = unselected.flatMap((table) => new TableSelection([], namingRules).toggled(table));
-    set([...chosen.entries, ...added]);
+    set([...selection.entries, ...added]);
   };
   const datasets = listing.query.data;
   return (
@@ -48,10 +48,10 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
       <Stack gap="sm">
         <SelectedTables
           pointer={props.pointer}
-          chosen={chosen}
-          place={namingRules}
+          selection={selection}
+          namingRules={namingRules}
           datasets={datasets}
-          asked={side === "sources" ? listing.asked : undefined}
+          listedConfig={side === "sources" ? listing.listedConfig : undefined}
           readOnly={readOnly}
           onChange={set}
         />
@@ -59,21 +59,21 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
         {datasets !== undefined && datasets.length > 0 && (
           <TableList
             datasets={datasets}
-            by={by}
+            selectedBy={selectedBy}
             onToggle={toggle}
-            several
+            multiple
             readOnly={readOnly}
-            beside={(found) =>
-              found.length < datasets.length &&
-              found.some((table) => chosen.by(table) === undefined) && (
-                <Button size="compact-xs" variant="default" onClick={() => tickAll(found)}>
-                  {text.tickFound(found.length)}
+            renderActions={(matches) =>
+              matches.length < datasets.length &&
+              matches.some((table) => selection.selectedBy(table) === undefined) && (
+                <Button size="compact-xs" variant="default" onClick={() => selectAll(matches)}>
+                  {text.selectMatches(matches.length)}
                 </Button>
               )
             }
           />
         )}
-        {!readOnly && <AddByName onAdd={(name) => set([...chosen.entries, name])} />}
+        {!readOnly && <AddByName onAdd={(name) => set([...selection.entries, name])} />}
       </Stack>
     </FieldGroup>
   );

@@ -6,21 +6,21 @@ const CHARS_MAX = 60;
 
 /** A cell's text, or a description of a value that has no text. */
 export type Cell =
-  | { readonly is: "text"; readonly text: string }
-  | { readonly is: "null" }
-  | { readonly is: "binary"; readonly bytes: number };
+  | { readonly kind: "text"; readonly text: string }
+  | { readonly kind: "null" }
+  | { readonly kind: "binary"; readonly bytes: number };
 
 /** Converts a value to a cell. Long values are truncated at a character boundary. */
 export function cellOf(value: Json | undefined, column: Column | undefined): Cell {
-  if (value === undefined || value === null) return { is: "null" };
+  if (value === undefined || value === null) return { kind: "null" };
   if (column?.kind === "bytes" && !column.list && typeof value === "string") {
     const padding = /=*$/.exec(value)?.[0].length ?? 0;
-    return { is: "binary", bytes: (value.length / 4) * 3 - padding };
+    return { kind: "binary", bytes: (value.length / 4) * 3 - padding };
   }
   const text = scalar(value);
-  if (text.length <= CHARS_MAX) return { is: "text", text };
+  if (text.length <= CHARS_MAX) return { kind: "text", text };
   return {
-    is: "text",
+    kind: "text",
     text: `${Array.from(text.slice(0, CHARS_MAX * 2))
       .slice(0, CHARS_MAX)
       .join("")}…`,
@@ -28,7 +28,7 @@ export function cellOf(value: Json | undefined, column: Column | undefined): Cel
 }
 
 /** A sample's columns: the declared ones, then any others found in its rows. */
-export function headsOf(columns: readonly Column[], rows: readonly Json[]): string[] {
+export function headersOf(columns: readonly Column[], rows: readonly Json[]): string[] {
   const names = new Set(columns.map((column) => column.name));
   for (const row of rows) if (isObject(row)) for (const name of Object.keys(row)) names.add(name);
   return [...names];

@@ -18,14 +18,14 @@ test("converts suggestions to an editable sink configuration", () => {
     { source_field: "id", target_column: "id", is_primary_key: true },
     { source_field: "customerId", target_column: "customer_id" },
   ]);
-  const own = { source_field: "$operation", target_column: "what" };
-  const all = [...entries, own] as never[];
+  const custom = { source_field: "$operation", target_column: "what" };
+  const all = [...entries, custom] as never[];
   const [, customer, note] = SOURCE;
   const without = remapColumn(all, customer as never, undefined, TARGET);
-  expect(without).toEqual([entries[0], own]);
+  expect(without).toEqual([entries[0], custom]);
   const back = remapColumn(without, note as never, "customer_id", TARGET);
   expect([targetOf(back, "note"), targetOf(back, "customerId")]).toEqual(["customer_id", undefined]);
-  expect(back).toContainEqual(own);
+  expect(back).toContainEqual(custom);
 });
 
 test("a new table takes its types and key from the source", () => {

@@ -31,11 +31,11 @@ export const entriesOf = (matches: readonly Match[], target: readonly Column[]):
     match.target === undefined ? [] : [entryOf(match.source, match.target, target)],
   );
 
-const isOf = (entry: Json, column: string) => scalar(member(entry, "source_field")) === column;
+const mapsColumn = (entry: Json, column: string) => scalar(member(entry, "source_field")) === column;
 
 /** The configured target of a source column. */
 export function targetOf(entries: readonly Json[], column: string): string | undefined {
-  const entry = entries.find((each) => isOf(each, column));
+  const entry = entries.find((entry) => mapsColumn(entry, column));
   return entry === undefined ? undefined : scalar(member(entry, "target_column"));
 }
 
@@ -46,7 +46,7 @@ export function remapColumn(
   to: string | undefined,
   target: readonly Column[],
 ): Json[] {
-  const index = entries.findIndex((each) => isOf(each, source.name));
+  const index = entries.findIndex((entry) => mapsColumn(entry, source.name));
   const replacement = to === undefined ? [] : [entryOf(source, to, target) as unknown as Json];
   return index === -1 ? [...entries, ...replacement] : entries.toSpliced(index, 1, ...replacement);
 }

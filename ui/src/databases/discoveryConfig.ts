@@ -5,36 +5,36 @@ import type { NamingRules } from "./tableSelection";
 import type { TableName, Origin } from "./names";
 
 /** Keys that can hold a database's address. */
-const ADDRESSES = ["connection_string", "host", "path", "uri", "url"];
+const ADDRESS_KEYS = ["connection_string", "host", "path", "uri", "url"];
 
 /** Keys that select data instead of identifying the server. */
-const WANTED = ["tables", "table", "columns", "mapping"];
+const DATA_KEYS = ["tables", "table", "columns", "mapping"];
 
 /** A table list that every source type accepts. Nothing is read from it. */
-const ANY = ["any.*"];
+const PLACEHOLDER_TABLES = ["any.*"];
 
 /** Whether a connection has a server address. A stored secret counts. */
 export function hasAddress(document: Json): boolean {
   const config = member(document, "config");
-  return ADDRESSES.some((name) => scalar(member(config, name)).trim() !== "");
+  return ADDRESS_KEYS.some((name) => scalar(member(config, name)).trim() !== "");
 }
 
 /** The document used for discovery: connection settings only, without fields that may be incomplete. */
 export function discoveryConfigOf(side: Side, document: JsonObject): JsonObject {
-  const config = without((member(document, "config") ?? {}) as JsonObject, WANTED);
+  const config = without((member(document, "config") ?? {}) as JsonObject, DATA_KEYS);
   return withMember(
     withMember(document, "name", undefined),
     "config",
-    side === "sources" ? { ...config, tables: ANY } : config,
+    side === "sources" ? { ...config, tables: PLACEHOLDER_TABLES } : config,
   );
 }
 
 /** The origin that messages from a source table carry. MySQL has databases instead of schemas. */
 export function originOf(source: Json, { schema, table = "" }: TableName): Origin {
-  const { quote, home = "" } = namingRulesOf("sources", source);
-  if (quote === "`") return { database: schema ?? home, schema: "", table };
+  const { quote, defaultSchema = "" } = namingRulesOf("sources", source);
+  if (quote === "`") return { database: schema ?? defaultSchema, schema: "", table };
   const database = scalar(member(member(source, "config"), "dbname"));
-  return { database, schema: schema ?? home, table };
+  return { database, schema: schema ?? defaultSchema, table };
 }
 
 /** The table naming rules for a connection. */
@@ -43,6 +43,6 @@ export function namingRulesOf(side: Side, document: Json): NamingRules {
   const database = scalar(member(member(document, "config"), "dbname"));
   return {
     quote: isMysql && side === "sources" ? "`" : '"',
-    home: isMysql ? database || undefined : "public",
+    defaultSchema: isMysql ? database || undefined : "public",
   };
 }

@@ -17,23 +17,23 @@ export function databaseFields(
   document: JsonObject,
   /** The JSON pointer of the configuration within the form. */
   pointer = "/config",
-): Form["own"] {
+): Form["customFields"] {
   const { properties = {} } = (connector?.schema ?? {}) as Schema;
   const has = (name: string, type: string) => properties[name]?.type === type;
-  const around = { side, document };
+  const context = { side, document };
   if (side === "sources")
     return has("tables", "array")
-      ? { [`${pointer}/tables`]: (props: FieldProps) => <TablesField {...props} {...around} /> }
+      ? { [`${pointer}/tables`]: (props: FieldProps) => <TablesField {...props} {...context} /> }
       : undefined;
   if (!has("table", "string")) return undefined;
-  const usual = scalar(properties["table"]?.default);
+  const defaultTable = scalar(properties["table"]?.default);
   return {
-    [`${pointer}/table`]: (props) => <TableField {...props} {...around} />,
+    [`${pointer}/table`]: (props) => <TableField {...props} {...context} />,
     ...(has("columns", "array")
-      ? { [`${pointer}/columns`]: (props: FieldProps) => <ColumnsField {...props} {...around} /> }
+      ? { [`${pointer}/columns`]: (props: FieldProps) => <ColumnsField {...props} {...context} /> }
       : {
           [`${pointer}/mapping`]: (props: FieldProps) => (
-            <MappingField {...props} {...around} table={usual} />
+            <MappingField {...props} {...context} table={defaultTable} />
           ),
         }),
   };

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { fits, suggestMatches, unmappedColumns } from "./match";
+import { canHoldMapped, suggestMatches, unmappedColumns } from "./match";
 
 const column = (name: string, kind = "text", more = {}) => ({ name, kind, ...more });
 
 test("suggests exact name matches, then normalized ones", () => {
   const source = ["id", "customerId", "Order-Date", "note", "tag", "ID"].map((name) => column(name));
   const target = ["customer_id", "id", "order_date", "extra", "TAG", "t_a_g"].map((name) => column(name));
-  const found = suggestMatches(source, target).map((match) => [match.source.name, match.target]);
-  expect(found).toEqual([
+  const actual = suggestMatches(source, target).map((match) => [match.source.name, match.target]);
+  expect(actual).toEqual([
     ["id", "id"],
     ["customerId", "customer_id"],
     ["Order-Date", "order_date"],
@@ -33,10 +33,14 @@ test("detects lossy type conversions", () => {
     ["text", "json", true],
     ["uuid", "boolean", false],
   ] as const) {
-    expect([from, to, fits(column("a", from), column("b", to))]).toEqual([from, to, isFine]);
+    expect([from, to, canHoldMapped(column("a", from), column("b", to))]).toEqual([from, to, isFine]);
   }
   const list = column("a", "text", { list: true });
-  expect([fits(list, column("b")), fits(column("b"), list), fits(list, list)]).toEqual([true, false, true]);
+  expect([
+    canHoldMapped(list, column("b")),
+    canHoldMapped(column("b"), list),
+    canHoldMapped(list, list),
+  ]).toEqual([true, false, true]);
 });
 
 test("reports unmapped required columns", () => {

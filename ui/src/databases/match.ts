@@ -19,23 +19,23 @@ export const normalizeName = (name: string) =>
  */
 export function suggestMatches(source: readonly Column[], target: readonly Column[]): Match[] {
   const free = new Set(target.map((column) => column.name));
-  const found = new Map<string, string>();
-  for (const { name } of source) if (free.delete(name)) found.set(name, name);
+  const targets = new Map<string, string>();
+  for (const { name } of source) if (free.delete(name)) targets.set(name, name);
   for (const { name } of source) {
-    if (found.has(name)) continue;
-    const similar = [...free].filter((each) => normalizeName(each) === normalizeName(name));
+    if (targets.has(name)) continue;
+    const similar = [...free].filter((item) => normalizeName(item) === normalizeName(name));
     const [only] = similar;
     if (only === undefined || similar.length > 1) continue;
     free.delete(only);
-    found.set(name, only);
+    targets.set(name, only);
   }
-  return source.map((column) => ({ source: column, target: found.get(column.name) }));
+  return source.map((column) => ({ source: column, target: targets.get(column.name) }));
 }
 
 /**
  * Lossless conversions between types. Text accepts everything except bytes, and every type accepts itself.
  */
-const TAKES: Readonly<Record<string, readonly string[]>> = {
+const CONVERTIBLE_FROM: Readonly<Record<string, readonly string[]>> = {
   integer: [],
   unsigned: [],
   decimal: ["integer", "unsigned"],
@@ -46,19 +46,20 @@ const TAKES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Whether a target column can hold every value of a source column. */
-export function holds(source: Column, target: Column): boolean {
+export function canHold(source: Column, target: Column): boolean {
   if (source.kind === "bytes") return target.kind === "bytes" && !source.list && !target.list;
   // For unknown types, the database parses the text itself.
   if (!target.list && ["text", "json", "other"].includes(target.kind)) return true;
   if ((source.list ?? false) !== (target.list ?? false)) return false;
-  return source.kind === target.kind || (TAKES[target.kind]?.includes(source.kind) ?? false);
+  return source.kind === target.kind || (CONVERTIBLE_FROM[target.kind]?.includes(source.kind) ?? false);
 }
 
-/** Like `holds`, for explicit column mappings, where bytes arrive as unmarked base64 text. */
-export const fits = (source: Column, target: Column) => source.kind !== "bytes" && holds(source, target);
+/** Like `canHold`, for explicit column mappings, where bytes arrive as unmarked base64 text. */
+export const canHoldMapped = (source: Column, target: Column) =>
+  source.kind !== "bytes" && canHold(source, target);
 
 /** Required columns that are not mapped. Includes columns with defaults, which discovery does not report. */
-export function unmappedColumns(target: readonly Column[], filled: ReadonlySet<string>): string[] {
+export function unmappedColumns(target: readonly Column[], mapped: ReadonlySet<string>): string[] {
   const isRequired = (column: Column) => column.key === true || column.nullable !== true;
-  return target.filter((column) => isRequired(column) && !filled.has(column.name)).map(({ name }) => name);
+  return target.filter((column) => isRequired(column) && !mapped.has(column.name)).map(({ name }) => name);
 }

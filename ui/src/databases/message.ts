@@ -6,14 +6,14 @@ export interface IncomingMessage {
   /** JSON values by path. */
   readonly fields: ReadonlyMap<string, string>;
   /** The element below the table picker, once mounted, where the column mapping is rendered. */
-  readonly place: HTMLElement | null;
-  readonly setPlace: (element: HTMLElement | null) => void;
+  readonly container: HTMLElement | null;
+  readonly setContainer: (element: HTMLElement | null) => void;
 }
 
 export const IncomingMessageContext = createContext<IncomingMessage | undefined>(undefined);
 
 /** String formats that have their own database types. */
-const TEXTS = [
+const STRING_FORMATS = [
   ["date", /^"\d{4}-\d\d-\d\d"$/],
   ["instant", /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)"$/],
   ["date_time", /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?"$/],
@@ -25,7 +25,9 @@ function kindOf(json: string): string {
   if (json === "true" || json === "false") return "boolean";
   if (/^-?\d+$/.test(json)) return "integer";
   if (/^-?\d/.test(json)) return "decimal";
-  return TEXTS.find(([, pattern]) => pattern.test(json))?.[0] ?? (/^[[{]/.test(json) ? "json" : "text");
+  return (
+    STRING_FORMATS.find(([, pattern]) => pattern.test(json))?.[0] ?? (/^[[{]/.test(json) ? "json" : "text")
+  );
 }
 
 /** Treats a message's fields as columns. */

@@ -18,18 +18,18 @@ export function formatTableName({ schema, name }: { schema: string; name: string
 }
 
 /** All tables of a schema. */
-export const allOf = (schema: string, quote: Quote) =>
+export const wildcardOf = (schema: string, quote: Quote) =>
   `${formatTableName({ schema: "", name: schema }, quote)}.*`;
 
 /** Parses `table`, `schema.table` or `schema.*`. Returns `undefined` if it is invalid. */
-export function readName(text: string, quote: Quote): TableName | undefined {
+export function parseTableName(text: string, quote: Quote): TableName | undefined {
   const part = quote === '"' ? /"((?:[^"]|"")+)"|([^."]+)/y : /`((?:[^`]|``)+)`|([^.`]+)/y;
   const parts: { readonly name: string; readonly isAll: boolean }[] = [];
   for (let offset = 0; offset <= text.length; offset = part.lastIndex + 1) {
     part.lastIndex = offset;
-    const found = part.exec(text);
-    if (!found) return undefined;
-    const [, quoted, plain = ""] = found;
+    const match = part.exec(text);
+    if (!match) return undefined;
+    const [, quoted, plain = ""] = match;
     parts.push(
       quoted === undefined
         ? { name: plain, isAll: plain === "*" }
@@ -44,8 +44,8 @@ export function readName(text: string, quote: Quote): TableName | undefined {
 }
 
 /** The table name to use in a sample request. */
-export const datasetNameOf = ({ schema, table = "" }: TableName, home: string | undefined) =>
-  [schema ?? home, table].filter((part) => part !== undefined).join(".");
+export const datasetNameOf = ({ schema, table = "" }: TableName, defaultSchema: string | undefined) =>
+  [schema ?? defaultSchema, table].filter((part) => part !== undefined).join(".");
 
 /** The database, schema and table that a message comes from. */
 export interface Origin {

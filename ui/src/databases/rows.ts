@@ -18,8 +18,8 @@ export function matchingRows(datasets: readonly Dataset[], search: string): Row[
     sizes.set(dataset.schema, (sizes.get(dataset.schema) ?? 0) + 1);
     const name = `${dataset.schema}.${dataset.name}`.toLowerCase();
     if (!words.every((word) => name.includes(word))) continue;
-    const found = schemas.get(dataset.schema);
-    if (found) found.push(dataset);
+    const existing = schemas.get(dataset.schema);
+    if (existing) existing.push(dataset);
     else schemas.set(dataset.schema, [dataset]);
   }
   return [...schemas].flatMap(([schema, tables]) => [

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { Catalog, TableSelection, type NamingRules } from "./tableSelection";
 import { originOf } from "./discoveryConfig";
-import { resolveTableName, readName, formatTableName } from "./names";
+import { resolveTableName, parseTableName, formatTableName } from "./names";
 
-const POSTGRES: NamingRules = { quote: '"', home: "public" };
-const MYSQL: NamingRules = { quote: "`", home: undefined };
+const POSTGRES: NamingRules = { quote: '"', defaultSchema: "public" };
+const MYSQL: NamingRules = { quote: "`", defaultSchema: undefined };
 const table = (schema: string, name: string) => ({ schema, name });
 
 test("parses names with any characters", () => {
@@ -16,28 +16,31 @@ test("parses names with any characters", () => {
     ["s", "two words"],
   ] as const) {
     for (const quote of ['"', "`"] as const)
-      expect(readName(formatTableName(table(schema, name), quote), quote)).toEqual({ schema, table: name });
+      expect(parseTableName(formatTableName(table(schema, name), quote), quote)).toEqual({
+        schema,
+        table: name,
+      });
   }
-  expect(readName("shop.*", '"')).toEqual({ schema: "shop", table: undefined });
-  for (const wrong of ["", "a.", ".a", "a.b.c", '"a', '"a"b', "*"])
-    expect(readName(wrong, '"')).toBeUndefined();
+  expect(parseTableName("shop.*", '"')).toEqual({ schema: "shop", table: undefined });
+  for (const invalid of ["", "a.", ".a", "a.b.c", '"a', '"a"b', "*"])
+    expect(parseTableName(invalid, '"')).toBeUndefined();
 });
 
 test("toggling preserves typed entries and finds a table under all its names", () => {
-  const chosen = new TableSelection(["orders", "gone.table", "crm.*", "not a.name.at all"], POSTGRES);
-  expect(chosen.by(table("public", "orders"))).toBe("name");
-  expect(chosen.by(table("crm", "people"))).toBe("schema");
-  expect(chosen.by(table("other", "orders"))).toBeUndefined();
-  expect(chosen.toggled(table("public", "items")).at(-1)).toBe("public.items");
+  const selected = new TableSelection(["orders", "gone.table", "crm.*", "not a.name.at all"], POSTGRES);
+  expect(selected.selectedBy(table("public", "orders"))).toBe("name");
+  expect(selected.selectedBy(table("crm", "people"))).toBe("schema");
+  expect(selected.selectedBy(table("other", "orders"))).toBeUndefined();
+  expect(selected.toggled(table("public", "items")).at(-1)).toBe("public.items");
   const without = ["gone.table", "crm.*", "not a.name.at all"];
-  expect(chosen.toggled(table("public", "orders"))).toEqual(without);
+  expect(selected.toggled(table("public", "orders"))).toEqual(without);
 });
 
 test("selecting a schema replaces its individual tables", () => {
-  const chosen = new TableSelection(["crm.people", "orders"], POSTGRES);
-  const all = chosen.toggledAll("crm");
+  const selected = new TableSelection(["crm.people", "orders"], POSTGRES);
+  const all = selected.toggledSchema("crm");
   expect(all).toEqual(["orders", "crm.*"]);
-  expect(new TableSelection(all, POSTGRES).toggledAll("crm")).toEqual(["orders"]);
+  expect(new TableSelection(all, POSTGRES).toggledSchema("crm")).toEqual(["orders"]);
 });
 
 test("reports entries missing from the server", () => {
@@ -51,9 +54,9 @@ test("reports entries missing from the server", () => {
 
 test("searches and selects thousands of tables quickly", () => {
   const tables = Array.from({ length: 5_000 }, (_, index) => table(`s${index % 7}`, `table_${index}`));
-  const names = tables.map((each) => formatTableName(each, '"'));
-  const chosen = new TableSelection(names, POSTGRES);
-  expect(tables.every((each) => chosen.by(each) === "name")).toBe(true);
+  const names = tables.map((table) => formatTableName(table, '"'));
+  const selected = new TableSelection(names, POSTGRES);
+  expect(tables.every((table) => selected.selectedBy(table) === "name")).toBe(true);
   const catalog = new Catalog(tables, POSTGRES);
   expect(names.map((name) => catalog.find(name))).toEqual(tables);
 });
@@ -62,8 +65,8 @@ test("resolves placeholders in a table name", () => {
   const to = (type: string, route: string) => {
     const source = { type, config: { dbname: "shop" } };
     return resolveTableName(
-      readName(route, '"') ?? fail(),
-      originOf(source, readName("orders", '"') ?? fail()),
+      parseTableName(route, '"') ?? fail(),
+      originOf(source, parseTableName("orders", '"') ?? fail()),
     );
   };
   const fail = () => ({ schema: undefined, table: undefined });

@@ -1,11 +1,11 @@
 import type { Dataset } from "../api/discovery";
-import { allOf, readName, formatTableName, type Quote } from "./names";
+import { wildcardOf, parseTableName, formatTableName, type Quote } from "./names";
 
 /** Rules for parsing table names. */
 export interface NamingRules {
   readonly quote: Quote;
   /** The default schema, if known. */
-  readonly home: string | undefined;
+  readonly defaultSchema: string | undefined;
 }
 
 /** Whether a table is selected by name or through its schema. */
@@ -25,38 +25,42 @@ export class TableSelection {
     private readonly namingRules: NamingRules,
   ) {
     for (const entry of entries) {
-      const name = readName(entry, namingRules.quote);
-      if (name?.table !== undefined) this.names.add(keyOf(name.schema ?? namingRules.home, name.table));
+      const name = parseTableName(entry, namingRules.quote);
+      if (name?.table !== undefined)
+        this.names.add(keyOf(name.schema ?? namingRules.defaultSchema, name.table));
       else if (name?.schema !== undefined) this.schemas.add(name.schema);
     }
   }
 
   /** Whether and how a table is selected. */
-  by({ schema, name }: Table): SelectedBy | undefined {
+  selectedBy({ schema, name }: Table): SelectedBy | undefined {
     if (this.names.has(keyOf(schema, name)) || this.names.has(keyOf(undefined, name))) return "name";
     return this.schemas.has(schema) ? "schema" : undefined;
   }
 
   /** Whether a whole schema is selected. */
-  all(schema: string): boolean {
+  hasSchema(schema: string): boolean {
     return this.schemas.has(schema);
   }
 
   /** Returns the list with a table added, or removed under all its names. Other entries are preserved. */
   toggled(table: Table): string[] {
-    if (this.by(table) !== "name") return [...this.entries, formatTableName(table, this.namingRules.quote)];
-    return this.entries.filter((entry) => new TableSelection([entry], this.namingRules).by(table) !== "name");
+    if (this.selectedBy(table) !== "name")
+      return [...this.entries, formatTableName(table, this.namingRules.quote)];
+    return this.entries.filter(
+      (entry) => new TableSelection([entry], this.namingRules).selectedBy(table) !== "name",
+    );
   }
 
   /** Returns the list with a whole schema added in place of its individual tables, or removed. */
-  toggledAll(schema: string): string[] {
-    const isOf = (entry: string) => {
-      const name = readName(entry, this.namingRules.quote);
-      return name !== undefined && (name.schema ?? this.namingRules.home) === schema;
+  toggledSchema(schema: string): string[] {
+    const isInSchema = (entry: string) => {
+      const name = parseTableName(entry, this.namingRules.quote);
+      return name !== undefined && (name.schema ?? this.namingRules.defaultSchema) === schema;
     };
-    const others = this.entries.filter((entry) => !isOf(entry));
-    if (!this.all(schema)) return [...others, allOf(schema, this.namingRules.quote)];
-    return this.entries.filter((entry) => entry !== "" && !(isOf(entry) && entry.endsWith(".*")));
+    const others = this.entries.filter((entry) => !isInSchema(entry));
+    if (!this.hasSchema(schema)) return [...others, wildcardOf(schema, this.namingRules.quote)];
+    return this.entries.filter((entry) => entry !== "" && !(isInSchema(entry) && entry.endsWith(".*")));
   }
 }
 
@@ -73,22 +77,22 @@ export class Catalog<T extends Table> {
       this.schemas.add(table.schema);
       this.tables.set(keyOf(table.schema, table.name), table);
       // Without a default schema, an unqualified name resolves to the first match.
-      const plain = keyOf(undefined, table.name);
-      if (!this.tables.has(plain)) this.tables.set(plain, table);
+      const unqualified = keyOf(undefined, table.name);
+      if (!this.tables.has(unqualified)) this.tables.set(unqualified, table);
     }
   }
 
   /** The table that an entry refers to. */
   find(entry: string): T | undefined {
-    const name = readName(entry, this.namingRules.quote);
+    const name = parseTableName(entry, this.namingRules.quote);
     return name?.table === undefined
       ? undefined
-      : this.tables.get(keyOf(name.schema ?? this.namingRules.home, name.table));
+      : this.tables.get(keyOf(name.schema ?? this.namingRules.defaultSchema, name.table));
   }
 
   /** Whether an entry refers to something that exists. */
   has(entry: string): boolean {
-    const name = readName(entry, this.namingRules.quote);
+    const name = parseTableName(entry, this.namingRules.quote);
     const isSchema = name?.schema !== undefined && name.table === undefined;
     return isSchema ? this.schemas.has(name.schema) : this.find(entry) !== undefined;
   }

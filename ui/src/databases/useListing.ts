@@ -7,7 +7,7 @@ import { discoveryConfigOf, hasAddress } from "./discoveryConfig";
 
 /** Lists a connection's tables on request only, so that an incomplete form never contacts a server. */
 export function useListing(side: Side, document: JsonObject) {
-  const now = printExact(discoveryConfigOf(side, document));
+  const currentConfig = printExact(discoveryConfigOf(side, document));
   const [submittedConfig, setSubmittedConfig] = useState<string>();
   const query = useQuery({
     queryKey: ["discovery", side, submittedConfig],
@@ -19,13 +19,13 @@ export function useListing(side: Side, document: JsonObject) {
   return {
     query,
     /** The configuration that the list was loaded with. */
-    asked: submittedConfig,
-    isFilled: hasAddress(document),
+    listedConfig: submittedConfig,
+    hasAddress: hasAddress(document),
     /** The configuration has changed since then. */
-    isStale: submittedConfig !== undefined && submittedConfig !== now,
-    ask: () => {
-      if (submittedConfig === now) void query.refetch();
-      else setSubmittedConfig(now);
+    isStale: submittedConfig !== undefined && submittedConfig !== currentConfig,
+    load: () => {
+      if (submittedConfig === currentConfig) void query.refetch();
+      else setSubmittedConfig(currentConfig);
     },
   };
 }

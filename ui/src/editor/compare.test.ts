@@ -12,8 +12,8 @@ test("distinguishes changed, added and removed fields, with exact numbers (D7, D
     "new added",
   ]);
   expect(comparePayloads(before, after)?.[0]).toMatchObject({
-    was: "9007199254740993",
-    is: "9007199254740992",
+    before: "9007199254740993",
+    after: "9007199254740992",
   });
 });
 

@@ -8,14 +8,14 @@ export interface FieldComparison {
   readonly path: string;
   readonly kind: "same" | "changed" | "added" | "lost";
   /** The JSON value, or `undefined` if the field is absent. */
-  readonly was: string | undefined;
-  readonly is: string | undefined;
+  readonly before: string | undefined;
+  readonly after: string | undefined;
 }
 
 /** Maximum number of fields to compare. */
 const FIELDS_MAX = 500;
 
-function leaves(value: Json, names: readonly string[], into: Map<string, string>): void {
+function collectLeaves(value: Json, names: readonly string[], into: Map<string, string>): void {
   if (into.size >= FIELDS_MAX) return;
   const inner = Array.isArray(value) ? Object.entries(value) : isObject(value) ? Object.entries(value) : [];
   if (inner.length === 0) {
@@ -24,27 +24,28 @@ function leaves(value: Json, names: readonly string[], into: Map<string, string>
     if (names.length > 0) into.set(into.has(path) ? pointerOf(names) : path, stringify(value) ?? "");
     return;
   }
-  for (const [name, each] of inner) leaves(each, [...names, name], into);
+  for (const [name, value] of inner) collectLeaves(value, [...names, name], into);
 }
 
 /** A payload's fields and JSON values; `undefined` if it is not JSON. */
 export function fieldsOf(payload: string): ReadonlyMap<string, string> | undefined {
-  const found = new Map<string, string>();
+  const fields = new Map<string, string>();
   try {
-    leaves(parseExact(payload), [], found);
+    collectLeaves(parseExact(payload), [], fields);
   } catch {
     return undefined;
   }
-  return found;
+  return fields;
 }
 
 /** Compares two payloads by field, in the order of the first; `undefined` if either is not JSON. */
 export function comparePayloads(before: string, after: string): FieldComparison[] | undefined {
-  const [was, is] = [fieldsOf(before), fieldsOf(after)];
-  if (!was || !is) return undefined;
-  return [...new Set([...was.keys(), ...is.keys()])].map((path) => {
-    const [old, now] = [was.get(path), is.get(path)];
-    const kind = old === undefined ? "added" : now === undefined ? "lost" : old === now ? "same" : "changed";
-    return { path, kind, was: old, is: now };
+  const [oldFields, newFields] = [fieldsOf(before), fieldsOf(after)];
+  if (!oldFields || !newFields) return undefined;
+  return [...new Set([...oldFields.keys(), ...newFields.keys()])].map((path) => {
+    const [old, current] = [oldFields.get(path), newFields.get(path)];
+    const kind =
+      old === undefined ? "added" : current === undefined ? "lost" : old === current ? "same" : "changed";
+    return { path, kind, before: old, after: current };
   });
 }

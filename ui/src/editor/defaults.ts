@@ -11,12 +11,12 @@ const DERIVED: Readonly<Record<string, (workflow: string) => Record<string, stri
 };
 
 /** A connector with this key can point anywhere, so it must not default to a database on localhost. */
-const ANYWHERE = "connection_string";
+const CONNECTION_STRING = "connection_string";
 
 /** A working default configuration, or `undefined` if user input is required. */
 export function workingConfig({ type, schema }: Connector, workflow: string): JsonObject | undefined {
   const required = isObject(schema) && Array.isArray(schema["required"]) ? schema["required"] : [];
-  if (isObject(schema) && member(schema["properties"], ANYWHERE) !== undefined) return undefined;
+  if (isObject(schema) && member(schema["properties"], CONNECTION_STRING) !== undefined) return undefined;
   const config = DERIVED[type]?.(workflow) ?? {};
   return required.every((name) => typeof name === "string" && name in config) ? config : undefined;
 }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { withMember } from "../forms/schema";
 import type { JsonObject } from "../format/exact";
-import { draftOf, onGraph, positionedGraphOf } from "./draft";
+import { createDraftStore, onGraph, positionedGraphOf } from "./draft";
 import { add, graphOf } from "./graph";
 import { move } from "./layout";
 
 const named = (name: string) => (document: JsonObject) => withMember(document, "name", name);
 
 test("consecutive keystrokes are undone together, and other edits separately", () => {
-  const draft = draftOf({ id: "w" });
+  const draft = createDraftStore({ id: "w" });
   const { edit } = draft.getState();
   for (const name of ["a", "ab", "abc"]) edit(named(name), "/name");
   edit(onGraph((graph) => add(graph, { type: "filter" }).graph));
@@ -27,7 +27,7 @@ test("consecutive keystrokes are undone together, and other edits separately", (
 
 test("viewing a graph changes nothing, and the first edit positions every node", () => {
   const document = { id: "w", nodes: [{ id: "a", type: "source" }], edges: [], buffer: { type: "ring" } };
-  const draft = draftOf(document);
+  const draft = createDraftStore(document);
   expect(draft.getState().document).toBe(document);
   draft.getState().edit(onGraph((graph) => add(graph, { type: "filter" }, { from: "a" }).graph));
   const changed = draft.getState().document;
@@ -37,7 +37,7 @@ test("viewing a graph changes nothing, and the first edit positions every node",
 
 test("undo restores the same node objects, including auto-positioned ones", () => {
   const nodes = ["a", "b", "c"].map((id) => ({ id, type: "filter" }));
-  const draft = draftOf({ id: "w", nodes, edges: [{ source_id: "a", target_id: "b" }] });
+  const draft = createDraftStore({ id: "w", nodes, edges: [{ source_id: "a", target_id: "b" }] });
   const seen = () => positionedGraphOf(draft.getState().document);
   const before = seen();
   draft.getState().edit(onGraph((graph) => move(graph, new Map([["b", { x: 9, y: 9 }]]))));

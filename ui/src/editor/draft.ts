@@ -7,10 +7,10 @@ import { withPositions } from "./layout";
 /** The editable state of a workflow. */
 export interface Draft {
   readonly document: JsonObject;
-  /** Edits the document. Consecutive edits with the same `step`, such as keystrokes, are undone together. */
-  readonly edit: (change: (document: JsonObject) => JsonObject, step?: string) => void;
+  /** Edits the document. Consecutive edits with the same `undoGroup`, such as keystrokes, are undone together. */
+  readonly edit: (change: (document: JsonObject) => JsonObject, undoGroup?: string) => void;
   /** Replaces the document with an equivalent one, without adding an undo step. */
-  readonly settle: (document: JsonObject) => void;
+  readonly replace: (document: JsonObject) => void;
 }
 
 /** Returns the document with a new graph, preserving key order. */
@@ -18,15 +18,15 @@ export function withGraph(document: JsonObject, graph: Graph): JsonObject {
   return { ...document, nodes: [...graph.nodes], edges: [...graph.edges] };
 }
 
-const pictures = new WeakMap<JsonObject, Graph>();
+const graphCache = new WeakMap<JsonObject, Graph>();
 
 /**
  * A document's graph with every node positioned. Cached per document, so that undo skips layout and
  * re-renders only what changed.
  */
 export function positionedGraphOf(document: JsonObject): Graph {
-  const graph = pictures.get(document) ?? withPositions(graphOf(document));
-  pictures.set(document, graph);
+  const graph = graphCache.get(document) ?? withPositions(graphOf(document));
+  graphCache.set(document, graph);
   return graph;
 }
 
@@ -35,31 +35,31 @@ export const onGraph = (change: (graph: Graph) => Graph) => (document: JsonObjec
   withGraph(document, withPositions(change(positionedGraphOf(document))));
 
 /** Creates a draft store with undo history. */
-export function draftOf(document: JsonObject) {
+export function createDraftStore(document: JsonObject) {
   let last: string | undefined;
   const store = createStore<Draft>()(
     temporal(
       (set) => ({
         document,
-        edit: (change, step) => {
+        edit: (change, undoGroup) => {
           const { pause, resume, futureStates } = store.temporal.getState();
           // An undo ends the current group of edits.
-          const goesOn = step !== undefined && step === last && futureStates.length === 0;
-          last = step;
-          if (goesOn) pause();
+          const continuesGroup = undoGroup !== undefined && undoGroup === last && futureStates.length === 0;
+          last = undoGroup;
+          if (continuesGroup) pause();
           set((draft) => ({ document: change(draft.document) }));
           resume();
         },
-        settle: (settled) => {
+        replace: (replacement) => {
           const { pause, resume } = store.temporal.getState();
           pause();
-          set({ document: settled });
+          set({ document: replacement });
           resume();
         },
       }),
       {
         partialize: ({ document: snapshot }) => ({ document: snapshot }),
-        equality: (one, other) => one.document === other.document,
+        equality: (a, b) => a.document === b.document,
         limit: 1000,
       },
     ),
@@ -67,4 +67,4 @@ export function draftOf(document: JsonObject) {
   return store;
 }
 
-export type DraftStore = ReturnType<typeof draftOf>;
+export type DraftStore = ReturnType<typeof createDraftStore>;

@@ -28,11 +28,11 @@ export function governanceOf(document: JsonObject): Governance {
 /** Returns the document with new schema settings. */
 export function withGovernance(document: JsonObject, next: Governance): JsonObject {
   const { type, schema, version, message, drift } = next;
-  const isNamed = type === "registry";
+  const isRegistered = type === "registry";
   const schemaOptions = type === "" ? {} : { schema_message: message, schema_drift: drift };
-  const text = isNamed ? `${REGISTRY}${schema}${version === "" ? "" : `@${version}`}` : schema;
+  const text = isRegistered ? `${REGISTRY}${schema}${version === "" ? "" : `@${version}`}` : schema;
   const members = Object.entries({
-    schema_type: isNamed ? "" : type,
+    schema_type: isRegistered ? "" : type,
     schema: type === "" ? "" : text,
     schema_message: "",
     schema_drift: "",

@@ -26,7 +26,8 @@ const graph: Graph = {
     { id: "e2", source_id: "split", target_id: "out", config: { label: "true" } },
   ],
 };
-const ends = ({ edges }: Graph) => edges.map((edge) => [edge.source_id, branchOf(edge), edge.target_id]);
+const connections = ({ edges }: Graph) =>
+  edges.map((edge) => [edge.source_id, branchOf(edge), edge.target_id]);
 
 describe("document", () => {
   const read = (text: string) => {
@@ -51,19 +52,19 @@ describe("document", () => {
   });
 
   test("invalid entries are reported, not silently dropped", () => {
-    const odd = read('{"nodes": [{"id": "a", "type": "filter"}, {"id": "b"}], "edges": [{"id": "e"}]}');
-    expect(invalidEntries(odd)).toEqual(["/nodes/1", "/edges/0"]);
+    const invalid = read('{"nodes": [{"id": "a", "type": "filter"}, {"id": "b"}], "edges": [{"id": "e"}]}');
+    expect(invalidEntries(invalid)).toEqual(["/nodes/1", "/edges/0"]);
   });
 
   test("preserves unknown fields and exact numbers (D13)", () => {
-    const odd = graphOf(read('{"nodes": [{"id": "a", "type": "filter", "tier": 9007199254740993}]}'));
-    const wired = connect(odd, { from: "a", to: "a" });
+    const invalid = graphOf(read('{"nodes": [{"id": "a", "type": "filter", "tier": 9007199254740993}]}'));
+    const wired = connect(invalid, { from: "a", to: "a" });
     expect(printExact(wired.nodes[0]?.["tier"] ?? null)).toBe("9007199254740993");
   });
 });
 
 describe("edges", () => {
-  test("rejects an invalid edge with a reason (B2)", () => {
+  test("rejects an invalid edge with a reason", () => {
     expect(connectionError(graph, { from: "out", to: "split" })).toContain("a sink cannot have outputs");
     expect(connectionError(graph, { from: "split", to: "in" })).toContain("a source cannot have inputs");
     expect(connectionError(graph, { from: "in", to: "in" })).toContain("itself");
@@ -80,7 +81,7 @@ describe("edges", () => {
 
 describe("edits", () => {
   test("inserting a node keeps the edge's ends and branch", () => {
-    expect(ends(insert(graph, "e2", { type: "mapping" }).graph)).toEqual([
+    expect(connections(insert(graph, "e2", { type: "mapping" }).graph)).toEqual([
       ["in", undefined, "split"],
       ["split", "true", "mapping"],
       ["mapping", undefined, "out"],
@@ -88,7 +89,7 @@ describe("edits", () => {
   });
 
   test("an inserted condition continues on its true branch", () => {
-    expect(ends(insert(graph, "e1", { type: "condition" }).graph).at(-1)).toEqual([
+    expect(connections(insert(graph, "e1", { type: "condition" }).graph).at(-1)).toEqual([
       "condition",
       "true",
       "split",
@@ -101,7 +102,7 @@ describe("edits", () => {
   });
 
   test("renaming a node keeps its edges", () => {
-    expect(ends(rename(graph, "split", "by-size"))).toEqual([
+    expect(connections(rename(graph, "split", "by-size"))).toEqual([
       ["in", undefined, "by-size"],
       ["by-size", "true", "out"],
     ]);
@@ -110,7 +111,7 @@ describe("edits", () => {
   test("pasted nodes get new IDs and keep their edges", () => {
     const { graph: pasted, ids } = paste(graph, subgraph(graph, new Set(["split", "out"])));
     expect([...ids]).toEqual(["split-2", "out-2"]);
-    expect(ends(pasted).at(-1)).toEqual(["split-2", "true", "out-2"]);
+    expect(connections(pasted).at(-1)).toEqual(["split-2", "true", "out-2"]);
   });
 });
 
@@ -118,7 +119,7 @@ test("a join tracks its inputs across renames", () => {
   const node = (id: string, type: string) => ({ id, type });
   let both: Graph = { nodes: [node("a", "source"), node("b", "source"), node("j", "join")], edges: [] };
   both = connect(connect(both, { from: "b", to: "j" }), { from: "a", to: "j" });
-  const config = (graph: Graph, id: string) => graph.nodes.find((each) => each.id === id)?.config;
+  const config = (graph: Graph, id: string) => graph.nodes.find((node) => node.id === id)?.config;
   expect(config(both, "j")).toEqual({ left: "b", right: "a" });
   expect(config(rename(both, "a", "orders"), "j")).toEqual({ left: "b", right: "orders" });
   const pasted = paste(both, both).graph;

@@ -26,38 +26,41 @@ export interface Graph {
 export type NewNode = JsonObject & { readonly type: string; readonly id?: string };
 
 const list = (value: Json | undefined) => (Array.isArray(value) ? value : []);
-const hasTexts = (value: Json, ...names: string[]): value is JsonObject =>
+const hasStrings = (value: Json, ...names: string[]): value is JsonObject =>
   isObject(value) && names.every((name) => typeof value[name] === "string");
-const isNode = (value: Json): value is GraphNode => hasTexts(value, "id", "type");
-const isEdge = (value: Json): value is GraphEdge => hasTexts(value, "id", "source_id", "target_id");
+const isNode = (value: Json): value is GraphNode => hasStrings(value, "id", "type");
+const isEdge = (value: Json): value is GraphEdge => hasStrings(value, "id", "source_id", "target_id");
 
 /** The default ID of an edge. The server uses the same ID for its counters. */
-const nameOf = (from: string, branch: string | undefined, to: string) =>
+const defaultEdgeId = (from: string, branch: string | undefined, to: string) =>
   branch === undefined ? `${from}-${to}` : `${from}-${branch}-${to}`;
 
 /** Gives an edge its default ID if the document has none. */
-export function named(edge: Json): Json {
+export function withDefaultId(edge: Json): Json {
   if (!isObject(edge) || edge["id"]) return edge;
-  return { ...edge, id: nameOf(scalar(edge["source_id"]), branchOf(edge), scalar(edge["target_id"])) };
+  return { ...edge, id: defaultEdgeId(scalar(edge["source_id"]), branchOf(edge), scalar(edge["target_id"])) };
 }
 
 /** Extracts the graph from a workflow document. */
 export function graphOf(document: JsonObject): Graph {
   return {
     nodes: list(document["nodes"]).filter(isNode),
-    edges: list(document["edges"]).map(named).filter(isEdge),
+    edges: list(document["edges"]).map(withDefaultId).filter(isEdge),
   };
 }
 
 /** Entries that are not valid nodes or edges and cannot be rendered. */
 export function invalidEntries(document: JsonObject): string[] {
-  const below = (name: "nodes" | "edges", fits: (value: Json) => boolean) =>
-    list(document[name]).flatMap((value, index) => (fits(value) ? [] : [`/${name}/${index}`]));
-  return [...below("nodes", isNode), ...below("edges", (value) => isEdge(named(value)))];
+  const invalidPointers = (name: "nodes" | "edges", isValid: (value: Json) => boolean) =>
+    list(document[name]).flatMap((value, index) => (isValid(value) ? [] : [`/${name}/${index}`]));
+  return [
+    ...invalidPointers("nodes", isNode),
+    ...invalidPointers("edges", (value) => isEdge(withDefaultId(value))),
+  ];
 }
 
 /** The error output's branch name. */
-const FAILED = "error";
+const ERROR_BRANCH = "error";
 
 /** Optional outputs, which messages take only if they are connected. */
 const OPTIONAL_OUTPUTS: Readonly<Record<string, readonly string[]>> = {
@@ -67,14 +70,15 @@ const OPTIONAL_OUTPUTS: Readonly<Record<string, readonly string[]>> = {
   count: [],
   deduplicate: ["duplicate"],
   join: ["late"],
-  lookup: ["miss", FAILED],
+  lookup: ["miss", ERROR_BRANCH],
   sink: [],
   source: [],
   wait: [],
 };
 
 /** The labels of a node's optional outputs. */
-export const optionalOutputs = ({ type }: GraphNode): readonly string[] => OPTIONAL_OUTPUTS[type] ?? [FAILED];
+export const optionalOutputs = ({ type }: GraphNode): readonly string[] =>
+  OPTIONAL_OUTPUTS[type] ?? [ERROR_BRANCH];
 
 /** Stateful operators. The engine treats each as a sink with the node's ID. */
 const STATEFUL_TYPES: ReadonlySet<string> = new Set([
@@ -98,7 +102,7 @@ export function sinkIdOf({ id, type, ref_id }: GraphNode): string | undefined {
 /** The user-defined output labels of a switch or router. */
 const labels = (cases: Json | undefined) =>
   list(cases)
-    .map((each) => scalar(member(each, "label")))
+    .map((item) => scalar(member(item, "label")))
     .filter((label) => label !== "");
 
 /**
@@ -107,21 +111,21 @@ const labels = (cases: Json | undefined) =>
  */
 export function branches(
   node: GraphNode,
-  leaving: readonly GraphEdge[] = [],
+  outgoing: readonly GraphEdge[] = [],
 ): readonly (string | undefined)[] {
-  const taken = leaving.map(branchOf);
-  const rare = optionalOutputs(node).filter((way) => taken.includes(way));
+  const connected = outgoing.map(branchOf);
+  const optional = optionalOutputs(node).filter((branch) => connected.includes(branch));
   switch (node.type) {
     case "sink":
       return [];
     case "condition":
-      return ["true", "false", ...rare];
+      return ["true", "false", ...optional];
     case "switch":
-      return [...labels(member(node.config, "cases")), "default", ...rare];
+      return [...labels(member(node.config, "cases")), "default", ...optional];
     case "router":
-      return [...labels(member(node.config, "rules")), "default", ...rare];
+      return [...labels(member(node.config, "rules")), "default", ...optional];
     default:
-      return [undefined, ...rare];
+      return [undefined, ...optional];
   }
 }
 
@@ -135,39 +139,39 @@ export function branchOf(edge: JsonObject): string | undefined {
 
 /** A node's unconnected branches. */
 export function openBranches(graph: Graph, id: string): readonly (string | undefined)[] {
-  const node = graph.nodes.find((each) => each.id === id);
-  const taken = graph.edges.filter((edge) => edge.source_id === id).map(branchOf);
-  return node ? branches(node).filter((branch) => !taken.includes(branch)) : [];
+  const node = graph.nodes.find((node) => node.id === id);
+  const connected = graph.edges.filter((edge) => edge.source_id === id).map(branchOf);
+  return node ? branches(node).filter((branch) => !connected.includes(branch)) : [];
 }
 
 /** A proposed edge. */
-export interface Wire {
+export interface ProposedEdge {
   readonly from: string;
   readonly to: string;
   readonly branch?: string | undefined;
 }
 
 /** Why an edge is invalid, or `undefined` if it is valid. */
-export function connectionError(graph: Graph, { from, to, branch }: Wire): string | undefined {
+export function connectionError(graph: Graph, { from, to, branch }: ProposedEdge): string | undefined {
   const source = graph.nodes.find((node) => node.id === from);
   const target = graph.nodes.find((node) => node.id === to);
-  if (!source || !target) return canvasText.refused.noNode;
-  if (from === to) return canvasText.refused.itself;
-  if (source.type === "sink") return canvasText.refused.behindSink;
-  if (target.type === "source") return canvasText.refused.beforeSource;
-  const has = graph.edges.some(
+  if (!source || !target) return canvasText.connectionErrors.notFound;
+  if (from === to) return canvasText.connectionErrors.selfLoop;
+  if (source.type === "sink") return canvasText.connectionErrors.fromSink;
+  if (target.type === "source") return canvasText.connectionErrors.toSource;
+  const exists = graph.edges.some(
     (edge) => edge.source_id === from && edge.target_id === to && branchOf(edge) === branch,
   );
-  if (has) return canvasText.refused.twice;
-  if (downstreamOf(graph, to).has(from)) return canvasText.refused.circle;
+  if (exists) return canvasText.connectionErrors.duplicate;
+  if (downstreamOf(graph, to).has(from)) return canvasText.connectionErrors.cycle;
   return undefined;
 }
 
 /** The invalid targets for an edge from a node, with reasons, by ID. */
-export function connectionErrors(graph: Graph, wire: Omit<Wire, "to">): ReadonlyMap<string, string> {
+export function connectionErrors(graph: Graph, edge: Omit<ProposedEdge, "to">): ReadonlyMap<string, string> {
   return new Map(
     graph.nodes.flatMap(({ id }) => {
-      const reason = id === wire.from ? undefined : connectionError(graph, { ...wire, to: id });
+      const reason = id === edge.from ? undefined : connectionError(graph, { ...edge, to: id });
       return reason === undefined ? [] : [[id, reason] as const];
     }),
   );
@@ -181,35 +185,35 @@ export function downstreamOf(graph: Graph, id: string): ReadonlySet<string> {
     if (existing) existing.push(edge.target_id);
     else next.set(edge.source_id, [edge.target_id]);
   }
-  const open = [id];
-  const found = new Set<string>();
-  for (let nodeId = open.pop(); nodeId !== undefined; nodeId = open.pop()) {
-    for (const each of next.get(nodeId) ?? []) {
-      if (found.has(each)) continue;
-      found.add(each);
-      open.push(each);
+  const stack = [id];
+  const visited = new Set<string>();
+  for (let nodeId = stack.pop(); nodeId !== undefined; nodeId = stack.pop()) {
+    for (const item of next.get(nodeId) ?? []) {
+      if (visited.has(item)) continue;
+      visited.add(item);
+      stack.push(item);
     }
   }
-  return found;
+  return visited;
 }
 
 /** The settings in which a `join` names its inputs. */
-const SIDES = ["left", "right"] as const;
+const JOIN_SIDES = ["left", "right"] as const;
 
 /** Assigns an upstream node to the first free side of a `join`. */
-function namedAt(node: GraphNode, from: string): GraphNode {
+function assignJoinSide(node: GraphNode, from: string): GraphNode {
   const config = isObject(node.config) ? node.config : {};
-  const free = SIDES.find((side) => scalar(config[side]) === "");
-  const isKnown = SIDES.some((side) => config[side] === from);
+  const free = JOIN_SIDES.find((side) => scalar(config[side]) === "");
+  const isKnown = JOIN_SIDES.some((side) => config[side] === from);
   if (node.type !== "join" || free === undefined || isKnown) return node;
   return { ...node, config: { ...config, [free]: from } };
 }
 
 /** Updates the node IDs that a `join` references. */
-function renamedAt(node: GraphNode, ids: ReadonlyMap<string, string>): GraphNode {
+function renameJoinSides(node: GraphNode, ids: ReadonlyMap<string, string>): GraphNode {
   const config = node.config;
   if (node.type !== "join" || !isObject(config)) return node;
-  const sides = SIDES.flatMap((side) => {
+  const sides = JOIN_SIDES.flatMap((side) => {
     const id = ids.get(scalar(config[side]));
     return id === undefined ? [] : [[side, id] as const];
   });
@@ -217,20 +221,20 @@ function renamedAt(node: GraphNode, ids: ReadonlyMap<string, string>): GraphNode
 }
 
 /** Clears the sides of a `join` that are no longer connected. */
-function unnamedAt(node: GraphNode, cut: readonly string[], left: readonly string[]): GraphNode {
+function clearJoinSides(node: GraphNode, cut: readonly string[], remaining: readonly string[]): GraphNode {
   const config = node.config;
   if (node.type !== "join" || !isObject(config) || cut.length === 0) return node;
   const isGone = (name: string, from: string) =>
-    SIDES.some((side) => side === name) && cut.includes(from) && !left.includes(from);
+    JOIN_SIDES.some((side) => side === name) && cut.includes(from) && !remaining.includes(from);
   const entries = Object.entries(config).filter(([name, value]) => !isGone(name, scalar(value)));
   return { ...node, config: Object.fromEntries(entries) };
 }
 
 /** Adds an edge. */
-export function connect(graph: Graph, { from, to, branch }: Wire): Graph {
+export function connect(graph: Graph, { from, to, branch }: ProposedEdge): Graph {
   const id = freeId(
     graph.edges.map((edge) => edge.id),
-    nameOf(from, branch, to),
+    defaultEdgeId(from, branch, to),
   );
   const edge: GraphEdge = {
     id,
@@ -238,14 +242,18 @@ export function connect(graph: Graph, { from, to, branch }: Wire): Graph {
     target_id: to,
     ...(branch === undefined ? {} : { config: { label: branch } }),
   };
-  const wired = change(graph, to, (node) => namedAt(node, from));
-  return { ...wired, edges: [...graph.edges, edge] };
+  const updated = updateNode(graph, to, (node) => assignJoinSide(node, from));
+  return { ...updated, edges: [...graph.edges, edge] };
 }
 
 /** Adds a node, optionally after another one. Also returns its ID. */
-export function add(graph: Graph, node: NewNode, after?: Omit<Wire, "to">): { graph: Graph; id: string } {
+export function add(
+  graph: Graph,
+  node: NewNode,
+  after?: Omit<ProposedEdge, "to">,
+): { graph: Graph; id: string } {
   const id = freeId(
-    graph.nodes.map((each) => each.id),
+    graph.nodes.map((node) => node.id),
     node.id ?? node.type,
   );
   const updated = { ...graph, nodes: [...graph.nodes, { ...node, id }] };
@@ -254,7 +262,7 @@ export function add(graph: Graph, node: NewNode, after?: Omit<Wire, "to">): { gr
 
 /** Inserts a node on an edge, connecting the edge's target to the node's first branch. */
 export function insert(graph: Graph, edgeId: string, node: NewNode): { graph: Graph; id: string } {
-  const edge = graph.edges.find((each) => each.id === edgeId);
+  const edge = graph.edges.find((edge) => edge.id === edgeId);
   if (!edge) return add(graph, node);
   const cut = remove(graph, new Set(), new Set([edgeId]));
   const updated = add(cut, node, { from: edge.source_id, branch: branchOf(edge) });
@@ -266,21 +274,21 @@ export function insert(graph: Graph, edgeId: string, node: NewNode): { graph: Gr
 export function remove(graph: Graph, nodes: ReadonlySet<string>, edges: ReadonlySet<string>): Graph {
   const isRetained = (edge: GraphEdge) =>
     !edges.has(edge.id) && !nodes.has(edge.source_id) && !nodes.has(edge.target_id);
-  const left = graph.edges.filter(isRetained);
+  const remaining = graph.edges.filter(isRetained);
   const cut = graph.edges.filter((edge) => !isRetained(edge));
   return {
     nodes: graph.nodes
       .filter((node) => !nodes.has(node.id))
-      .map((node) => unnamedAt(node, froms(cut, node.id), froms(left, node.id))),
-    edges: left,
+      .map((node) => clearJoinSides(node, upstreamIds(cut, node.id), upstreamIds(remaining, node.id))),
+    edges: remaining,
   };
 }
 
-const froms = (edges: readonly GraphEdge[], to: string) =>
+const upstreamIds = (edges: readonly GraphEdge[], to: string) =>
   edges.filter((edge) => edge.target_id === to).map((edge) => edge.source_id);
 
 /** Updates one node. */
-export function change(graph: Graph, id: string, to: (node: GraphNode) => GraphNode): Graph {
+export function updateNode(graph: Graph, id: string, to: (node: GraphNode) => GraphNode): Graph {
   return { ...graph, nodes: graph.nodes.map((node) => (node.id === id ? to(node) : node)) };
 }
 
@@ -288,7 +296,7 @@ export function change(graph: Graph, id: string, to: (node: GraphNode) => GraphN
 export function rename(graph: Graph, id: string, to: string): Graph {
   return {
     nodes: graph.nodes.map((node) =>
-      node.id === id ? { ...node, id: to } : renamedAt(node, new Map([[id, to]])),
+      node.id === id ? { ...node, id: to } : renameJoinSides(node, new Map([[id, to]])),
     ),
     edges: graph.edges.map((edge) => ({
       ...edge,
@@ -318,7 +326,7 @@ export function paste(graph: Graph, copied: Graph): { graph: Graph; ids: Readonl
   const ids = new Set(renamed.values());
   updated = {
     ...updated,
-    nodes: updated.nodes.map((node) => (ids.has(node.id) ? renamedAt(node, renamed) : node)),
+    nodes: updated.nodes.map((node) => (ids.has(node.id) ? renameJoinSides(node, renamed) : node)),
   };
   for (const edge of copied.edges) {
     const [from, to] = [renamed.get(edge.source_id), renamed.get(edge.target_id)];

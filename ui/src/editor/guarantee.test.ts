@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Schemas } from "../api/client";
 import type { Graph } from "./graph";
-import { guarantees, level, type GuaranteeInput } from "./guarantee";
+import { guarantees, acknowledgmentLevel, type GuaranteeInput } from "./guarantee";
 
 const graph: Graph = {
   nodes: [
@@ -35,21 +35,25 @@ const connectorsById: Record<string, Schemas["Connector"]> = {
   web: connector({ repeats: "at_least_once", confirms: "accepted" }),
 };
 
-function promised(over: Partial<GuaranteeInput> = {}): GuaranteeInput {
+function guaranteesFor(overrides: Partial<GuaranteeInput> = {}): GuaranteeInput {
   return {
     graph,
     acknowledge: undefined,
     buffer: undefined,
     connectorOf: (id) => connectorsById[id],
-    ...over,
+    ...overrides,
   };
 }
 
-const guaranteeOf = (id: string, over?: Partial<GuaranteeInput>) => guarantees(promised(over)).get(id);
+const guaranteeOf = (id: string, overrides?: Partial<GuaranteeInput>) =>
+  guarantees(guaranteesFor(overrides)).get(id);
 
 test("a push source with a file buffer defaults to durable", () => {
-  expect([level(promised()), level(promised({ buffer: "ring" }))]).toEqual(["durable", "delivered"]);
-  expect(level(promised({ buffer: "nats" }))).toBe("replicated");
+  expect([
+    acknowledgmentLevel(guaranteesFor()),
+    acknowledgmentLevel(guaranteesFor({ buffer: "ring" })),
+  ]).toEqual(["durable", "delivered"]);
+  expect(acknowledgmentLevel(guaranteesFor({ buffer: "nats" }))).toBe("replicated");
   expect(guaranteeOf("a")?.short).toBe("durable");
   expect(guaranteeOf("a", { acknowledge: "delivered" })?.short).toBe("delivered");
 });
@@ -60,12 +64,12 @@ test("an edge has the guarantee of its downstream sinks", () => {
 
 test("an unmet requirement names the sink and the missing guarantee", () => {
   const require = { repeats: "idempotent" };
-  expect([guaranteeOf("b", { require })?.refused, guaranteeOf("c", { require })?.refused]).toEqual([
+  expect([guaranteeOf("b", { require })?.error, guaranteeOf("c", { require })?.error]).toEqual([
     undefined,
     "web: requires idempotent, but provides at_least_once",
   ]);
-  expect(guaranteeOf("a", { require })?.refused).toContain("web");
-  expect(guaranteeOf("c", { require: { confirms: "durable" } })?.refused).toContain("requires durable");
+  expect(guaranteeOf("a", { require })?.error).toContain("web");
+  expect(guaranteeOf("c", { require: { confirms: "durable" } })?.error).toContain("requires durable");
 });
 
 test("flags an edge that reaches no sink", () => {

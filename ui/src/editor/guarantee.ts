@@ -12,7 +12,7 @@ export interface Guarantee {
   /** A one-sentence explanation. */
   readonly long: string;
   /** Why the edge is invalid: the workflow requires a stronger guarantee, or the edge reaches no sink. */
-  readonly refused?: string;
+  readonly error?: string;
 }
 
 /** The input for computing guarantees. */
@@ -35,22 +35,22 @@ export interface RequiredGuarantee {
 export const REPEATS = ["at_least_once", "idempotent", "transactional"] as const;
 export const CONFIRMS = ["accepted", "durable"] as const;
 
-function promise(connector: Connector | undefined, name: string): unknown {
+function declared(connector: Connector | undefined, name: string): unknown {
   return isObject(connector?.promises) ? connector.promises[name] : undefined;
 }
 
 /** The effective acknowledgment level, applying the default if the document sets none. */
-export function level({ graph, acknowledge, buffer, connectorOf }: GuaranteeInput): string {
+export function acknowledgmentLevel({ graph, acknowledge, buffer, connectorOf }: GuaranteeInput): string {
   if (acknowledge !== undefined) return acknowledge;
   const source = graph.nodes.find((node) => node.type === "source");
-  const rereadable = source && promise(connectorOf(source.id), "rereadable");
+  const rereadable = source && declared(connectorOf(source.id), "rereadable");
   if (rereadable !== false || buffer === "ring") return "delivered";
   return buffer === "nats" || buffer === "kafka" ? "replicated" : "durable";
 }
 
 /** The weakest of several guarantees; `undefined` if any is unknown. */
-function least<T extends string>(order: readonly T[], values: readonly unknown[]): T | undefined {
-  const ranks = values.map((each) => order.findIndex((candidate) => candidate === each));
+function weakest<T extends string>(order: readonly T[], values: readonly unknown[]): T | undefined {
+  const ranks = values.map((value) => order.findIndex((candidate) => candidate === value));
   return ranks.includes(-1) ? undefined : order[Math.min(...ranks)];
 }
 
@@ -61,62 +61,64 @@ function least<T extends string>(order: readonly T[], values: readonly unknown[]
 export function guarantees(guaranteeInput: GuaranteeInput): ReadonlyMap<string, Guarantee> {
   const { graph } = guaranteeInput;
   const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
-  const levelText = text.level[level(guaranteeInput) === "durable" ? "durable" : "delivered"];
-  const sinks = sinksBehind(graph);
+  const levelText = text.level[acknowledgmentLevel(guaranteeInput) === "durable" ? "durable" : "delivered"];
+  const sinks = downstreamSinks(graph);
   const guaranteesById = new Map<string, Guarantee>();
-  const ofTarget = (id: string) => {
-    const found = guaranteesById.get(id) ?? given(guaranteeInput, sinks.get(id) ?? []);
-    guaranteesById.set(id, found);
-    return found;
+  const guaranteeAt = (id: string) => {
+    const guarantee = guaranteesById.get(id) ?? commonGuarantee(guaranteeInput, sinks.get(id) ?? []);
+    guaranteesById.set(id, guarantee);
+    return guarantee;
   };
   return new Map(
     graph.edges.map((edge) => {
-      const below = ofTarget(edge.target_id);
-      const first = types.get(edge.source_id) === "source";
-      return [edge.id, first ? { ...below, ...levelText } : below];
+      const downstream = guaranteeAt(edge.target_id);
+      const isFromSource = types.get(edge.source_id) === "source";
+      return [edge.id, isFromSource ? { ...downstream, ...levelText } : downstream];
     }),
   );
 }
 
 /** The sinks reachable from each node. */
-function sinksBehind({ nodes, edges }: Graph): ReadonlyMap<string, readonly string[]> {
-  const back = edges.map((edge) => ({ ...edge, source_id: edge.target_id, target_id: edge.source_id }));
-  const found = new Map<string, string[]>();
+function downstreamSinks({ nodes, edges }: Graph): ReadonlyMap<string, readonly string[]> {
+  const reversed = edges.map((edge) => ({ ...edge, source_id: edge.target_id, target_id: edge.source_id }));
+  const sinksByNode = new Map<string, string[]>();
   for (const { id: sink } of nodes.filter((node) => node.type === "sink")) {
-    for (const id of new Set([sink, ...downstreamOf({ nodes, edges: back }, sink)])) {
-      const existing = found.get(id);
+    for (const id of new Set([sink, ...downstreamOf({ nodes, edges: reversed }, sink)])) {
+      const existing = sinksByNode.get(id);
       if (existing) existing.push(sink);
-      else found.set(id, [sink]);
+      else sinksByNode.set(id, [sink]);
     }
   }
-  return found;
+  return sinksByNode;
 }
 
 /** The guarantee that all of these sinks provide. */
-function given({ connectorOf, require }: GuaranteeInput, sinks: readonly string[]): Guarantee {
-  if (sinks.length === 0) return text.nowhere;
-  const repeats = least(
+function commonGuarantee({ connectorOf, require }: GuaranteeInput, sinks: readonly string[]): Guarantee {
+  if (sinks.length === 0) return text.noSink;
+  const repeats = weakest(
     REPEATS,
-    sinks.map((sink) => promise(connectorOf(sink), "repeats")),
+    sinks.map((sink) => declared(connectorOf(sink), "repeats")),
   );
   if (repeats === undefined) return text.unknown;
   const weak = sinks.flatMap((sink) => {
-    const shortfall = lacking(connectorOf(sink), require);
+    const shortfall = shortfallOf(connectorOf(sink), require);
     return shortfall === undefined ? [] : [`${sink}: ${shortfall}`];
   });
   const repeatsText = text.repeats[repeats];
-  return weak.length > 0 ? { ...repeatsText, refused: weak.join("; ") } : repeatsText;
+  return weak.length > 0 ? { ...repeatsText, error: weak.join("; ") } : repeatsText;
 }
 
 /** The required guarantee that a connector fails to provide. */
-function lacking(
+function shortfallOf(
   connector: Connector | undefined,
   required: RequiredGuarantee | undefined,
 ): string | undefined {
-  const requiredValue = (provided: readonly string[], name: "repeats" | "confirms") => {
-    const [wanted, given] = [required?.[name], promise(connector, name)];
-    if (wanted === undefined || typeof given !== "string") return undefined;
-    return provided.indexOf(given) < provided.indexOf(wanted) ? text.lacks(wanted, given) : undefined;
+  const check = (provided: readonly string[], name: "repeats" | "confirms") => {
+    const [minimum, commonGuarantee] = [required?.[name], declared(connector, name)];
+    if (minimum === undefined || typeof commonGuarantee !== "string") return undefined;
+    return provided.indexOf(commonGuarantee) < provided.indexOf(minimum)
+      ? text.shortfall(minimum, commonGuarantee)
+      : undefined;
   };
-  return requiredValue(REPEATS, "repeats") ?? requiredValue(CONFIRMS, "confirms");
+  return check(REPEATS, "repeats") ?? check(CONFIRMS, "confirms");
 }

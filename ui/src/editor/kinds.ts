@@ -12,7 +12,7 @@ export interface PaletteItem {
   readonly group: Group;
   readonly title: string;
   /** A one-sentence description. */
-  readonly sentence: string;
+  readonly description: string;
   /** The type whose icon is shown. */
   readonly icon: string;
   /** The node to add. */
@@ -30,22 +30,22 @@ const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type)
 }));
 
 /** Step types described by the engine. */
-const OTHERS = STEP_DESCRIPTORS.map(({ type, title, summary }): PaletteItem => ({
+const DESCRIBED_STEPS = STEP_DESCRIPTORS.map(({ type, title, summary }): PaletteItem => ({
   key: type,
   group: "transformation",
   title,
-  sentence: summary.replaceAll("`", ""),
+  description: summary.replaceAll("`", ""),
   icon: type,
   node: { type },
 }));
 
-function ofConnector(connector: Connector): PaletteItem {
+function connectorItem(connector: Connector): PaletteItem {
   const { direction, type, title, summary } = connector;
   return {
     key: `${direction}/${type}`,
     group: direction,
     title,
-    sentence: summary.replaceAll("`", ""),
+    description: summary.replaceAll("`", ""),
     icon: type,
     node: { type: direction, id: type },
     connector,
@@ -53,54 +53,55 @@ function ofConnector(connector: Connector): PaletteItem {
 }
 
 /** An existing source or sink. */
-export function ofConnection(direction: "source" | "sink", connection: Connection): PaletteItem {
+export function connectionItem(direction: "source" | "sink", connection: Connection): PaletteItem {
   const { id, type } = connection;
-  const { title, more } = namesOf(documentOf(connection));
+  const { title, subtitle } = namesOf(documentOf(connection));
   return {
     key: `saved ${direction}/${id}`,
     group: "saved",
     title,
-    sentence: more === "" ? type : `${type}: ${more}`,
+    description: subtitle === "" ? type : `${type}: ${subtitle}`,
     icon: type,
     node: { type: direction, id: type, ref_id: id },
   };
 }
 
 /** The most common choices, listed first. */
-const USUAL = ["webhook"];
+const COMMON_TYPES = ["webhook"];
 
 /** Everything that can be added to a graph, in data flow order. */
-export function kindsOf(connectors: readonly Connector[]): readonly PaletteItem[] {
-  const rank = ({ type }: Connector) => (USUAL.includes(type) ? 0 : 1);
-  const all = connectors.toSorted((a, b) => rank(a) - rank(b)).map(ofConnector);
+export function paletteItems(connectors: readonly Connector[]): readonly PaletteItem[] {
+  const rank = ({ type }: Connector) => (COMMON_TYPES.includes(type) ? 0 : 1);
+  const all = connectors.toSorted((a, b) => rank(a) - rank(b)).map(connectorItem);
   return [
-    ...all.filter((kind) => kind.group === "source"),
+    ...all.filter((item) => item.group === "source"),
     ...TRANSFORMATIONS,
-    ...OTHERS,
-    ...all.filter((kind) => kind.group === "sink"),
+    ...DESCRIBED_STEPS,
+    ...all.filter((item) => item.group === "sink"),
   ];
 }
 
 /**
  * The items valid at a position: anything but a source after a node, and only pass-through steps on an edge.
  */
-export function fits(
-  kinds: readonly PaletteItem[],
-  spot: "after" | "between" | "first",
+export function itemsAllowedAt(
+  items: readonly PaletteItem[],
+  position: "after" | "between" | "first",
 ): readonly PaletteItem[] {
-  return kinds.filter(({ node }) => {
-    if (spot === "first") return node.type === "source";
-    return node.type !== "source" && (spot === "after" || node.type !== "sink");
+  return items.filter(({ node }) => {
+    if (position === "first") return node.type === "source";
+    return node.type !== "source" && (position === "after" || node.type !== "sink");
   });
 }
 
 /** The items that match every word, with title prefix matches first. */
-export function searchKinds(kinds: readonly PaletteItem[], typed: string): readonly PaletteItem[] {
-  const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
-  const searchText = ({ title, sentence, key }: PaletteItem) => `${title} ${key} ${sentence}`.toLowerCase();
+export function searchItems(items: readonly PaletteItem[], query: string): readonly PaletteItem[] {
+  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const searchText = ({ title, description, key }: PaletteItem) =>
+    `${title} ${key} ${description}`.toLowerCase();
   const [first = ""] = words;
-  const rank = (kind: PaletteItem) => (kind.title.toLowerCase().startsWith(first) ? 0 : 1);
-  return kinds
-    .filter((kind) => words.every((word) => searchText(kind).includes(word)))
+  const rank = (item: PaletteItem) => (item.title.toLowerCase().startsWith(first) ? 0 : 1);
+  return items
+    .filter((item) => words.every((word) => searchText(item).includes(word)))
     .toSorted((a, b) => rank(a) - rank(b));
 }

@@ -18,24 +18,24 @@ const xs = ({ nodes }: Graph) => nodes.map((node) => positionOf(node)?.x);
 test("lays out unpositioned nodes in edge order", () => {
   const [a = 0, b = 0, c = 0] = xs(withPositions(graph));
   expect(a < b && b < c).toBe(true);
-  const heap = { ...graph, nodes: graph.nodes.map((node) => ({ ...node, x: 0, y: 0 })) };
-  expect(xs(withPositions(heap))).toEqual([a, b, c]);
+  const stacked = { ...graph, nodes: graph.nodes.map((node) => ({ ...node, x: 0, y: 0 })) };
+  expect(xs(withPositions(stacked))).toEqual([a, b, c]);
 });
 
 test("keeps existing positions and places a new node after its upstream node", () => {
-  const own = { ...graph, nodes: graph.nodes.map((node, index) => ({ ...node, x: index * 500, y: 7 })) };
-  expect(withPositions(own)).toBe(own);
-  const positioned = withPositions(add(own, { type: "mapping" }, { from: "a" }).graph);
+  const custom = { ...graph, nodes: graph.nodes.map((node, index) => ({ ...node, x: index * 500, y: 7 })) };
+  expect(withPositions(custom)).toBe(custom);
+  const positioned = withPositions(add(custom, { type: "mapping" }, { from: "a" }).graph);
   expect(xs(positioned).slice(0, 3)).toEqual([0, 500, 1000]);
   const [, , , addedX = 0] = xs(positioned);
   expect(addedX).toBeGreaterThan(216);
 });
 
 test("inserting a node shifts only downstream nodes", () => {
-  const tight = autoLayout(graph);
-  const updated = insert(tight, "bc", { type: "mapping" });
+  const nearlyFull = autoLayout(graph);
+  const updated = insert(nearlyFull, "bc", { type: "mapping" });
   const [a = 0, b = 0, c = 0, addedX = 0] = xs(positionInserted(updated.graph, updated.id));
-  expect([a, b]).toEqual(xs(tight).slice(0, 2));
+  expect([a, b]).toEqual(xs(nearlyFull).slice(0, 2));
   expect(c - addedX).toBeGreaterThan(216);
 });
 

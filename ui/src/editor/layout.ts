@@ -6,8 +6,8 @@ export const NODE_WIDTH = 216;
 export const NODE_HEIGHT = 64;
 
 /** Spacing between nodes, leaving room for edge labels and a line of metrics. */
-const BESIDE = 136;
-const BELOW = 40;
+const GAP_X = 136;
+const GAP_Y = 40;
 
 /** Positions snap to this grid, in pixels, so that nodes line up. */
 const GRID = 8;
@@ -41,12 +41,12 @@ export function move(graph: Graph, positions: ReadonlyMap<string, CanvasPosition
 /** Orders the targets of a node's branches from top to bottom, so that their edges do not cross. */
 function branchesInOrder(graph: Graph): { left: string; right: string }[] {
   return graph.nodes.flatMap((node) => {
-    const all = branches(node);
-    if (all.length < 2) return [];
-    const ends = all.map((branch) =>
+    const outputs = branches(node);
+    if (outputs.length < 2) return [];
+    const edgesByBranch = outputs.map((branch) =>
       graph.edges.filter((edge) => edge.source_id === node.id && branchOf(edge) === branch),
     );
-    const [first, second] = ends.map((edges) => edges.map((edge) => edge.target_id));
+    const [first, second] = edgesByBranch.map((edges) => edges.map((edge) => edge.target_id));
     return (first ?? []).flatMap((left) =>
       (second ?? []).filter((right) => right !== left).map((right) => ({ left, right })),
     );
@@ -55,15 +55,15 @@ function branchesInOrder(graph: Graph): { left: string; right: string }[] {
 
 /** Lays the graph out from left to right. */
 export function autoLayout(graph: Graph): Graph {
-  const plan = new dagre.graphlib.Graph();
-  plan.setGraph({ rankdir: "LR", nodesep: BELOW, ranksep: BESIDE });
-  plan.setDefaultEdgeLabel(() => ({}));
-  for (const node of graph.nodes) plan.setNode(node.id, { width: NODE_WIDTH, height: NODE_HEIGHT });
-  for (const edge of graph.edges) plan.setEdge(edge.source_id, edge.target_id);
-  dagre.layout(plan, { constraints: branchesInOrder(graph) });
+  const layout = new dagre.graphlib.Graph();
+  layout.setGraph({ rankdir: "LR", nodesep: GAP_Y, ranksep: GAP_X });
+  layout.setDefaultEdgeLabel(() => ({}));
+  for (const node of graph.nodes) layout.setNode(node.id, { width: NODE_WIDTH, height: NODE_HEIGHT });
+  for (const edge of graph.edges) layout.setEdge(edge.source_id, edge.target_id);
+  dagre.layout(layout, { constraints: branchesInOrder(graph) });
   const positions = new Map(
     graph.nodes.map((node) => {
-      const { x, y } = plan.node(node.id) as CanvasPosition;
+      const { x, y } = layout.node(node.id) as CanvasPosition;
       return [node.id, { x: snapped(x - NODE_WIDTH / 2), y: snapped(y - NODE_HEIGHT / 2) }] as const;
     }),
   );
@@ -71,12 +71,12 @@ export function autoLayout(graph: Graph): Graph {
 }
 
 /** The first free position at or below the preferred one. */
-function freePlace(preferred: CanvasPosition, taken: readonly CanvasPosition[]): CanvasPosition {
-  const touches = (one: CanvasPosition, other: CanvasPosition) =>
-    Math.abs(one.x - other.x) < NODE_WIDTH && Math.abs(one.y - other.y) < NODE_HEIGHT + GRID;
+function freePosition(preferred: CanvasPosition, taken: readonly CanvasPosition[]): CanvasPosition {
+  const overlaps = (a: CanvasPosition, b: CanvasPosition) =>
+    Math.abs(a.x - b.x) < NODE_WIDTH && Math.abs(a.y - b.y) < NODE_HEIGHT + GRID;
   let position = preferred;
-  while (taken.some((other) => touches(position, other))) {
-    position = { ...position, y: position.y + NODE_HEIGHT + BELOW };
+  while (taken.some((b) => overlaps(position, b))) {
+    position = { ...position, y: position.y + NODE_HEIGHT + GAP_Y };
   }
   return position;
 }
@@ -91,17 +91,18 @@ export function withPositions(graph: Graph): Graph {
     const position = positionOf(node);
     if (position) positions.set(node.id, position);
   }
-  const all = positions.size === graph.nodes.length;
+  const allPositioned = positions.size === graph.nodes.length;
   const distinct = new Set([...positions.values()].map(({ x, y }) => `${x}/${y}`)).size;
   // Handwritten and generated documents have no positions, or have every node at (0, 0).
-  if (graph.nodes.length > 1 && (distinct === 0 || (all && distinct === 1))) return autoLayout(graph);
-  if (all) return graph;
+  if (graph.nodes.length > 1 && (distinct === 0 || (allPositioned && distinct === 1)))
+    return autoLayout(graph);
+  if (allPositioned) return graph;
   const missing = new Map<string, CanvasPosition>();
   for (const { id } of graph.nodes.filter((node) => !positions.has(node.id))) {
     const before = graph.edges.find((edge) => edge.target_id === id && positions.has(edge.source_id));
     const from = before && positions.get(before.source_id);
-    const preferred = from ? { x: from.x + NODE_WIDTH + BESIDE, y: from.y } : { x: 0, y: 0 };
-    const position = freePlace(preferred, [...positions.values()]);
+    const preferred = from ? { x: from.x + NODE_WIDTH + GAP_X, y: from.y } : { x: 0, y: 0 };
+    const position = freePosition(preferred, [...positions.values()]);
     positions.set(id, position);
     missing.set(id, position);
   }
@@ -111,18 +112,19 @@ export function withPositions(graph: Graph): Graph {
 /** Positions a node inserted on an edge, and shifts downstream nodes out of its way. */
 export function positionInserted(graph: Graph, id: string): Graph {
   const positions = new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
-  const positionsOf = (ends: readonly string[]) => ends.flatMap((end) => positions.get(end) ?? []);
+  const positionsOf = (edgesByBranch: readonly string[]) =>
+    edgesByBranch.flatMap((end) => positions.get(end) ?? []);
   const [before] = positionsOf(
     graph.edges.flatMap((edge) => (edge.target_id === id ? [edge.source_id] : [])),
   );
   const next = positionsOf(graph.edges.flatMap((edge) => (edge.source_id === id ? [edge.target_id] : [])));
   if (!before) return withPositions(graph);
-  const position = { x: before.x + NODE_WIDTH + BESIDE, y: before.y };
-  const shortfall = position.x + NODE_WIDTH + BESIDE - Math.min(...next.map(({ x }) => x));
+  const position = { x: before.x + NODE_WIDTH + GAP_X, y: before.y };
+  const shortfall = position.x + NODE_WIDTH + GAP_X - Math.min(...next.map(({ x }) => x));
   const moved = new Map([[id, position]]);
-  for (const each of shortfall > 0 ? downstreamOf(graph, id) : []) {
-    const old = positions.get(each);
-    if (old) moved.set(each, { x: old.x + shortfall, y: old.y });
+  for (const item of shortfall > 0 ? downstreamOf(graph, id) : []) {
+    const old = positions.get(item);
+    if (old) moved.set(item, { x: old.x + shortfall, y: old.y });
   }
   return move(graph, moved);
 }
@@ -130,12 +132,12 @@ export function positionInserted(graph: Graph, id: string): Graph {
 /** Moves a subgraph below all nodes of a graph. */
 export function moveBelow(part: Graph, graph: Graph): Graph {
   const heights = ({ nodes }: Graph) => nodes.map((node) => positionOf(node)?.y ?? 0);
-  const own = withPositions(part);
-  const free = Math.max(...heights(withPositions(graph)), -NODE_HEIGHT - BELOW) + NODE_HEIGHT + BELOW;
-  const lower = free - Math.min(...heights(own));
-  const positions = own.nodes.flatMap((node) => {
+  const positioned = withPositions(part);
+  const free = Math.max(...heights(withPositions(graph)), -NODE_HEIGHT - GAP_Y) + NODE_HEIGHT + GAP_Y;
+  const offsetY = free - Math.min(...heights(positioned));
+  const positions = positioned.nodes.flatMap((node) => {
     const position = positionOf(node);
-    return position ? [[node.id, { x: position.x, y: position.y + lower }] as const] : [];
+    return position ? [[node.id, { x: position.x, y: position.y + offsetY }] as const] : [];
   });
-  return move(own, new Map(positions));
+  return move(positioned, new Map(positions));
 }

@@ -14,8 +14,8 @@ test("merges changes to different paths", () => {
   const ours = { ...base, max_retries: 5, nodes: [...base.nodes, node("mine")] };
   const changed = node("b", { config: { where: "y", keep: true } });
   const theirs = { ...base, nodes: [node("a", { x: 7 }), changed, node("c"), node("theirs")] };
-  const { document, clashes } = mergeDocuments(base, ours, theirs);
-  expect(clashes).toEqual([]);
+  const { document, conflicts } = mergeDocuments(base, ours, theirs);
+  expect(conflicts).toEqual([]);
   expect(document["max_retries"]).toBe(5);
   expect(document["nodes"]).toEqual([node("a", { x: 7 }), changed, node("c"), node("theirs"), node("mine")]);
 });
@@ -23,28 +23,28 @@ test("merges changes to different paths", () => {
 test("merges changes to different fields of one node", () => {
   const [a, c] = [node("a", { x: 1 }), node("c")];
   const withConfig = (config: JsonObject) => ({ ...base, nodes: [a, node("b", { config }), c] });
-  const { document, clashes } = mergeDocuments(
+  const { document, conflicts } = mergeDocuments(
     base,
     withConfig({ where: "x", keep: false }),
     withConfig({ where: "theirs", keep: true }),
   );
-  expect(clashes).toEqual([]);
+  expect(conflicts).toEqual([]);
   expect(document["nodes"]).toEqual([a, node("b", { config: { where: "theirs", keep: false } }), c]);
 });
 
 test("on conflict, keeps the local value and reports the path", () => {
   const ours = { ...base, name: "Mine", nodes: [node("a", { x: 2 }), ...base.nodes.slice(1)] };
   const theirs = { ...base, name: "Theirs", nodes: [node("a", { x: 3 }), ...base.nodes.slice(1)] };
-  const { document, clashes } = mergeDocuments(base, ours, theirs);
+  const { document, conflicts } = mergeDocuments(base, ours, theirs);
   expect(document["name"]).toBe("Mine");
-  expect(clashes).toEqual([["name"]]);
+  expect(conflicts).toEqual([["name"]]);
 });
 
 test("restores a removed node that the other side connected", () => {
   const ours = { ...base, nodes: [...base.nodes, node("d")], edges: [...base.edges, edge("d", "c")] };
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
-  const { document, clashes } = mergeDocuments(base, ours, theirs);
-  expect(clashes).toEqual([["nodes", "c"]]);
+  const { document, conflicts } = mergeDocuments(base, ours, theirs);
+  expect(conflicts).toEqual([["nodes", "c"]]);
   expect(document["nodes"]).toEqual([...base.nodes.slice(0, 2), node("d"), node("c")]);
   expect(document["edges"]).toEqual([
     { id: "a-b", ...edge("a", "b") },
@@ -54,7 +54,7 @@ test("restores a removed node that the other side connected", () => {
 
 test("drops a node that one side removed and the other did not change", () => {
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
-  const { document, clashes } = mergeDocuments(base, { ...base, name: "Mine" }, theirs);
-  expect(clashes).toEqual([]);
+  const { document, conflicts } = mergeDocuments(base, { ...base, name: "Mine" }, theirs);
+  expect(conflicts).toEqual([]);
   expect(document["nodes"]).toEqual(base.nodes.slice(0, 2));
 });

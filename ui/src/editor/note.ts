@@ -5,7 +5,7 @@ export const COLORS = ["yellow", "blue", "green", "pink", "gray"] as const;
 export type NoteColor = (typeof COLORS)[number];
 
 /** A note's default, minimum and maximum width, in pixels. */
-export const [USUAL, NARROW, WIDE] = [220, 140, 640];
+export const [DEFAULT_WIDTH, MIN_WIDTH, MAX_WIDTH] = [220, 140, 640];
 
 /** A plain-text sticky note. It has no effect on execution. */
 export interface Note {
@@ -17,28 +17,28 @@ export interface Note {
   readonly colour: NoteColor;
 }
 
-const number = (value: Json | undefined, usual: number) => {
-  const found = Number(scalar(value) || Number.NaN);
-  return Number.isFinite(found) ? found : usual;
+const numberOr = (value: Json | undefined, fallback: number) => {
+  const parsed = Number(scalar(value) || Number.NaN);
+  return Number.isFinite(parsed) ? parsed : fallback;
 };
 
 /** Parses a possibly handwritten note; `undefined` if it has no ID. */
-export function noteIn(value: Json): Note | undefined {
+export function parseNote(value: Json): Note | undefined {
   if (!isObject(value) || typeof value["id"] !== "string" || value["id"] === "") return undefined;
-  const colour = COLORS.find((each) => each === value["colour"]) ?? "yellow";
+  const colour = COLORS.find((color) => color === value["colour"]) ?? "yellow";
   return {
     id: value["id"],
     text: scalar(value["text"]),
-    x: number(member(value["position"], "x"), 0),
-    y: number(member(value["position"], "y"), 0),
-    width: number(value["width"], USUAL),
+    x: numberOr(member(value["position"], "x"), 0),
+    y: numberOr(member(value["position"], "y"), 0),
+    width: numberOr(value["width"], DEFAULT_WIDTH),
     colour,
   };
 }
 
 /** Parses a document's `notes` field. For duplicate IDs, the first wins. */
-export function notesIn(value: Json | undefined): readonly Note[] {
-  const all = Array.isArray(value) ? value.flatMap((each) => noteIn(each) ?? []) : [];
+export function parseNotes(value: Json | undefined): readonly Note[] {
+  const all = Array.isArray(value) ? value.flatMap((item) => parseNote(item) ?? []) : [];
   return all.filter((note, index) => all.findIndex(({ id }) => id === note.id) === index);
 }
 

@@ -2,7 +2,7 @@ import { isObject, member, scalar, without, type Json, type JsonObject } from ".
 import { positionedGraphOf } from "./draft";
 import type { Graph } from "./graph";
 import { NODE_HEIGHT, NODE_WIDTH, positionOf, type CanvasPosition } from "./layout";
-import { noteIn, type Note } from "./note";
+import { parseNote, type Note } from "./note";
 
 const list = (document: JsonObject) => (Array.isArray(document["notes"]) ? document["notes"] : []);
 
@@ -12,7 +12,7 @@ function withNotes(document: JsonObject, notes: readonly Json[]): JsonObject {
 }
 
 /** Serializes a note on top of its previous fields. */
-function written(before: JsonObject, { id, text, x, y, width, colour }: Note): JsonObject {
+function serializeNote(before: JsonObject, { id, text, x, y, width, colour }: Note): JsonObject {
   const position = { x: Math.round(x), y: Math.round(y) };
   return { ...before, id, text, position, width: Math.round(width), colour };
 }
@@ -22,13 +22,13 @@ export function addNotes(
   document: JsonObject,
   notes: readonly Omit<Note, "id">[],
 ): { document: JsonObject; ids: readonly string[] } {
-  const taken = new Set(list(document).map((each) => scalar(member(each, "id"))));
+  const taken = new Set(list(document).map((item) => scalar(member(item, "id"))));
   const created = notes.map((note) => {
     let number = 1;
     while (taken.has(`note-${number}`)) number += 1;
     const id = `note-${number}`;
     taken.add(id);
-    return written({}, { ...note, id });
+    return serializeNote({}, { ...note, id });
   });
   return {
     document: withNotes(document, [...list(document), ...created]),
@@ -40,7 +40,7 @@ export function addNotes(
 export function belowAll(document: JsonObject): CanvasPosition {
   const taken = [
     ...positionedGraphOf(document).nodes.flatMap((node) => positionOf(node) ?? []),
-    ...list(document).flatMap((each) => noteIn(each) ?? []),
+    ...list(document).flatMap((item) => parseNote(item) ?? []),
   ];
   if (taken.length === 0) return { x: 0, y: 0 };
   const [xs, ys] = [taken.map(({ x }) => x), taken.map(({ y }) => y)];
@@ -48,10 +48,10 @@ export function belowAll(document: JsonObject): CanvasPosition {
 }
 
 /** Updates a note. Unknown fields are preserved. */
-export function changeNote(document: JsonObject, id: string, part: Partial<Omit<Note, "id">>): JsonObject {
-  const notes = list(document).map((each) => {
-    const note = noteIn(each);
-    return note?.id === id && isObject(each) ? written(each, { ...note, ...part }) : each;
+export function changeNote(document: JsonObject, id: string, patch: Partial<Omit<Note, "id">>): JsonObject {
+  const notes = list(document).map((item) => {
+    const note = parseNote(item);
+    return note?.id === id && isObject(item) ? serializeNote(item, { ...note, ...patch }) : item;
   });
   return withNotes(document, notes);
 }
@@ -59,7 +59,7 @@ export function changeNote(document: JsonObject, id: string, part: Partial<Omit<
 export function removeNotes(document: JsonObject, ids: ReadonlySet<string>): JsonObject {
   return withNotes(
     document,
-    list(document).filter((each) => !ids.has(scalar(member(each, "id")))),
+    list(document).filter((item) => !ids.has(scalar(member(item, "id")))),
   );
 }
 
@@ -69,23 +69,23 @@ function nearest(graph: Graph, { x, y, width }: Note): string | undefined {
     Math.hypot(position.x + NODE_WIDTH / 2 - x - width / 2, position.y + NODE_HEIGHT / 2 - y);
   const all = graph.nodes.flatMap((node) => {
     const position = positionOf(node);
-    return position ? [{ id: node.id, far: distanceTo(position) }] : [];
+    return position ? [{ id: node.id, distance: distanceTo(position) }] : [];
   });
-  return all.toSorted((one, other) => one.far - other.far)[0]?.id;
+  return all.toSorted((a, b) => a.distance - b.distance)[0]?.id;
 }
 
 /** The notes next to any of these nodes. */
-export function notesAt(graph: Graph, notes: readonly Note[], nodes: ReadonlySet<string>): readonly Note[] {
+export function notesNear(graph: Graph, notes: readonly Note[], nodes: ReadonlySet<string>): readonly Note[] {
   return notes.filter((note) => nodes.has(nearest(graph, note) ?? ""));
 }
 
 /** Moves each note along with its adjacent node. */
 export function moveAlong(notes: readonly Note[], before: Graph, after: Graph): readonly Note[] {
   const positionsOf = (graph: Graph) => new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
-  const [were, are] = [positionsOf(before), positionsOf(after)];
+  const [oldPositions, newPositions] = [positionsOf(before), positionsOf(after)];
   return notes.map((note) => {
     const id = nearest(before, note) ?? "";
-    const [from, to] = [were.get(id), are.get(id)];
+    const [from, to] = [oldPositions.get(id), newPositions.get(id)];
     return from && to ? { ...note, x: note.x + to.x - from.x, y: note.y + to.y - from.y } : note;
   });
 }
@@ -95,7 +95,7 @@ export const withNotesAlong =
   (change: (document: JsonObject) => JsonObject) =>
   (document: JsonObject): JsonObject => {
     const next = change(document);
-    const notes = list(document).flatMap((each) => noteIn(each) ?? []);
+    const notes = list(document).flatMap((item) => parseNote(item) ?? []);
     if (notes.length === 0) return next;
     return moveAlong(notes, positionedGraphOf(document), positionedGraphOf(next)).reduce(
       (changed, { id, x, y }) => changeNote(changed, id, { x, y }),

@@ -1,4 +1,4 @@
-import { settingsText as text } from "../text/editor";
+import { optionText as text } from "../text/editor";
 import { withMember, type Schema } from "../forms/schema";
 import { member, type JsonObject } from "../format/exact";
 import described from "./described.json";
@@ -7,16 +7,16 @@ import { isStateful, type GraphNode } from "./graph";
 const OPERATORS = {
   "=": text.operator.is,
   "!=": text.operator.isNot,
-  ">": text.operator.above,
+  ">": text.operator.greaterThan,
   ">=": text.operator.atLeast,
-  "<": text.operator.below,
+  "<": text.operator.lessThan,
   "<=": text.operator.atMost,
   contains: text.operator.contains,
-  not_contains: text.operator.containsNot,
+  not_contains: text.operator.notContains,
   regex: text.operator.matches,
-  not_regex: text.operator.matchesNot,
+  not_regex: text.operator.notMatches,
   exists: text.operator.exists,
-  not_exists: text.operator.existsNot,
+  not_exists: text.operator.notExists,
 };
 
 /** The schema of a VRL program that replaces a step's other settings. */
@@ -24,12 +24,12 @@ const program = (description: string): Schema => ({ type: "string", format: "vrl
 
 /** A step's error handling policy. */
 const ON_ERROR: Schema = {
-  description: text.onError.what,
+  description: text.onError.description,
   default: "fail",
   "x-advanced": true,
   oneOf: [
     { const: "fail", title: text.onError.fail },
-    { const: "continue", title: text.onError.goOn },
+    { const: "continue", title: text.onError.continue },
     { const: "drop", title: text.onError.drop },
   ],
 };
@@ -52,7 +52,7 @@ const CONDITIONS: Schema = {
           },
           value: { type: "string" },
           decimal: {
-            description: text.decimal.what,
+            description: text.decimal.description,
             "x-advanced": true,
             oneOf: [
               { const: "comma", title: text.decimal.comma },
@@ -76,7 +76,7 @@ const FIELDS: Schema = {
       minProperties: 1,
       additionalProperties: { format: "literal" },
     },
-    vrl: program(text.program.change),
+    vrl: program(text.program.mapping),
     on_error: ON_ERROR,
   },
 };
@@ -116,7 +116,9 @@ export function configOf(node: GraphNode): JsonObject {
   const { config = {} } = node;
   if (schemaOf(node) !== CONDITIONS || member(config, "field") === undefined) return config;
   const { field, operator, value, decimal, ...rest } = config;
-  const single = Object.entries({ field, operator, value, decimal }).filter(([, each]) => each !== undefined);
+  const single = Object.entries({ field, operator, value, decimal }).filter(
+    ([, value]) => value !== undefined,
+  );
   return { ...rest, conditions: [Object.fromEntries(single)] as JsonObject[] };
 }
 
@@ -125,20 +127,20 @@ export function configOf(node: GraphNode): JsonObject {
  */
 export function workflowSchema(sinks: readonly string[]): Schema {
   const choice = sinks.length > 0 ? { enum: [...sinks] } : { type: "string" };
-  const offered = (schema: Schema, name: string): Schema => {
+  const withSinkOptions = (schema: Schema, name: string): Schema => {
     const { [name]: sink, ...others } = schema.properties ?? {};
     return sink ? { ...schema, properties: { ...others, [name]: { ...sink, ...choice } } } : schema;
   };
   const { buffer, ...others } = WORKFLOW.properties ?? {};
-  const bufferVariants = buffer?.oneOf?.map((variant) => offered(variant, "sink_id")) ?? [];
-  return offered(
+  const bufferVariants = buffer?.oneOf?.map((variant) => withSinkOptions(variant, "sink_id")) ?? [];
+  return withSinkOptions(
     { ...WORKFLOW, properties: { ...others, buffer: { ...buffer, oneOf: bufferVariants } } },
     "dead_letter_sink_id",
   );
 }
 
 /** A remote buffer. */
-function elsewhere(type: "nats" | "kafka"): Schema {
+function remoteBufferSchema(type: "nats" | "kafka"): Schema {
   return {
     type: "object",
     properties: {
@@ -172,8 +174,8 @@ const WORKFLOW: Schema = {
         confirms: { oneOf: [{ const: "accepted" }, { const: "durable" }] },
       },
     },
-    dead_letter_sink_id: { description: text.letterSink },
-    prioritize_dlq: { type: "boolean", default: false, description: text.lettersFirst },
+    dead_letter_sink_id: { description: text.deadLetterSink },
+    prioritize_dlq: { type: "boolean", default: false, description: text.prioritizeDlq },
     max_retries: { type: "integer", description: text.retries, "x-advanced": true },
     retry_interval: { type: "string", default: "100ms", description: text.interval, "x-advanced": true },
     keep: {
@@ -205,20 +207,20 @@ const WORKFLOW: Schema = {
             bytes: { type: "integer", default: 67_108_864, "x-unit": "bytes" },
           },
         },
-        elsewhere("nats"),
-        elsewhere("kafka"),
+        remoteBufferSchema("nats"),
+        remoteBufferSchema("kafka"),
       ],
     },
   },
 };
 
-const SET = Object.keys(WORKFLOW.properties ?? {});
+const SETTING_KEYS = Object.keys(WORKFLOW.properties ?? {});
 
 /** The workflow-level fields of a document. */
 export const settingsOf = (document: JsonObject): JsonObject =>
-  Object.fromEntries(Object.entries(document).filter(([name]) => SET.includes(name)));
+  Object.fromEntries(Object.entries(document).filter(([name]) => SETTING_KEYS.includes(name)));
 
 /** Returns the document with new workflow settings. */
 export function withSettings(document: JsonObject, next: JsonObject): JsonObject {
-  return SET.reduce((changed, name) => withMember(changed, name, next[name]), document);
+  return SETTING_KEYS.reduce((changed, name) => withMember(changed, name, next[name]), document);
 }

@@ -22,14 +22,14 @@ export function withoutInvalidNodes(
   problems: readonly ProblemAt[],
 ): JsonObject | undefined {
   const graph = graphOf(document);
-  const faulty = new Set(
+  const invalid = new Set(
     problems.flatMap(({ pointer }) => {
       const [list, index] = stepsOf(pointer.replace(/^\/workflow/, ""));
       const node = list === "nodes" ? graph.nodes[Number(index)] : undefined;
       return node ? [node.id] : [];
     }),
   );
-  return faulty.size === 0 ? undefined : withGraph(document, remove(graph, faulty, new Set()));
+  return invalid.size === 0 ? undefined : withGraph(document, remove(graph, invalid, new Set()));
 }
 
 /**
@@ -37,15 +37,15 @@ export function withoutInvalidNodes(
  * upstream output.
  */
 export function stepResultAt(graph: Graph, trace: Trace, id: string): StepResult {
-  const step = trace.steps.find((each) => each.node === id);
+  const step = trace.steps.find((step) => step.node === id);
   if (step) {
     const { input, outputs, outcome, error } = step;
     return { input, outputs, outcome, error: error?.message };
   }
-  const entering = graph.edges.filter((edge) => edge.target_id === id);
-  const inputs = entering.flatMap((edge) => {
-    const before = trace.steps.find((each) => each.node === edge.source_id);
-    const out = before?.outputs.find((each) => (each.branch ?? undefined) === branchOf(edge));
+  const incoming = graph.edges.filter((edge) => edge.target_id === id);
+  const inputs = incoming.flatMap((edge) => {
+    const before = trace.steps.find((step) => step.node === edge.source_id);
+    const out = before?.outputs.find((output) => (output.branch ?? undefined) === branchOf(edge));
     return out ? [out.message] : [];
   });
   return { input: inputs[0], outputs: [], outcome: undefined, error: undefined };

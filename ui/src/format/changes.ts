@@ -5,14 +5,14 @@ export interface JsonChange {
   /** A JSON pointer. */
   readonly pointer: string;
   /** The JSON value, or `undefined` if absent. */
-  readonly was: string | undefined;
-  readonly is: string | undefined;
+  readonly before: string | undefined;
+  readonly after: string | undefined;
 }
 
 type Members = Readonly<Record<string, unknown>>;
 
 /** Serializes a value with exact numbers. */
-export function written(value: unknown): string {
+export function serialize(value: unknown): string {
   return stringify(value) ?? "";
 }
 
@@ -23,16 +23,18 @@ export function members(value: unknown): Members | undefined {
 }
 
 /** Lists the differences between two values. */
-export function changes(was: unknown, is: unknown, pointer = ""): JsonChange[] {
-  const before = members(was);
-  const after = members(is);
-  if (before === undefined || after === undefined || Array.isArray(was) !== Array.isArray(is)) {
-    const [old, now] = [was, is].map((value) => (value === undefined ? undefined : written(value)));
-    return old === now ? [] : [{ pointer, was: old, is: now }];
+export function diffJson(oldValue: unknown, newValue: unknown, pointer = ""): JsonChange[] {
+  const before = members(oldValue);
+  const after = members(newValue);
+  if (before === undefined || after === undefined || Array.isArray(oldValue) !== Array.isArray(newValue)) {
+    const [old, current] = [oldValue, newValue].map((value) =>
+      value === undefined ? undefined : serialize(value),
+    );
+    return old === current ? [] : [{ pointer, before: old, after: current }];
   }
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   return names.flatMap((name) => {
     const escaped = name.replaceAll("~", "~0").replaceAll("/", "~1");
-    return changes(before[name], after[name], `${pointer}/${escaped}`);
+    return diffJson(before[name], after[name], `${pointer}/${escaped}`);
   });
 }

@@ -1,30 +1,30 @@
 import { expect, test } from "vitest";
-import { lineOf, namesOf, newIdOf, pathName, whereOf } from "./connection";
+import { connectionLabel, namesOf, newIdOf, pathName, locationOf } from "./connection";
 
 test("describes where each type of source and sink reads or writes", () => {
-  const where = (type: string, config: Record<string, string>) => whereOf({ type, config });
-  expect(where("webhook", { path: "/orders/" })).toBe("orders");
-  expect(where("graphql", { path: "api/graphql/shop" })).toBe("shop");
-  expect(where("grpc", { path: "shop" })).toBe("shop");
-  expect(where("generator", { rate: "5" })).toBe("5 per second");
-  expect(where("cron", { schedule: "@daily" })).toBe("@daily");
-  expect(where("file", { local_path: "/var/in", pattern: "*.csv" })).toBe("/var/in/*.csv");
-  expect(where("file", { filename: "out.ndjson" })).toBe("out.ndjson");
-  expect(where("http", { url: "https://shop.example/x" })).toBe("https://shop.example/x");
+  const location = (type: string, config: Record<string, string>) => locationOf({ type, config });
+  expect(location("webhook", { path: "/orders/" })).toBe("orders");
+  expect(location("graphql", { path: "api/graphql/shop" })).toBe("shop");
+  expect(location("grpc", { path: "shop" })).toBe("shop");
+  expect(location("generator", { rate: "5" })).toBe("5 per second");
+  expect(location("cron", { schedule: "@daily" })).toBe("@daily");
+  expect(location("file", { local_path: "/var/in", pattern: "*.csv" })).toBe("/var/in/*.csv");
+  expect(location("file", { filename: "out.ndjson" })).toBe("out.ndjson");
+  expect(location("http", { url: "https://shop.example/x" })).toBe("https://shop.example/x");
   const postgres = { table: "public.orders", host: "db.example", port: "5432", dbname: "shop" };
-  expect(where("postgres", postgres)).toBe("public.orders on db.example/shop");
-  expect(where("postgres", { ...postgres, port: "6432", dbname: "" })).toBe(
+  expect(location("postgres", postgres)).toBe("public.orders on db.example/shop");
+  expect(location("postgres", { ...postgres, port: "6432", dbname: "" })).toBe(
     "public.orders on db.example:6432",
   );
-  expect(where("postgres", { table: "orders" })).toBe("orders");
-  expect(where("stdout", {})).toBe("");
+  expect(location("postgres", { table: "orders" })).toBe("orders");
+  expect(location("stdout", {})).toBe("");
 });
 
 test("prefers the name, then the location, then the ID", () => {
   const sink = { id: "7", type: "postgres", config: { table: "orders" } };
-  expect(lineOf({ ...sink, name: "Big orders" })).toBe("Big orders");
-  expect(lineOf(sink)).toBe("orders");
-  expect(lineOf({ id: "screen", type: "stdout", config: {} })).toBe("screen");
+  expect(connectionLabel({ ...sink, name: "Big orders" })).toBe("Big orders");
+  expect(connectionLabel(sink)).toBe("orders");
+  expect(connectionLabel({ id: "screen", type: "stdout", config: {} })).toBe("screen");
 });
 
 test("normalizes a pasted source path", () => {
@@ -42,9 +42,9 @@ test("derives a default ID from the name or type", () => {
 
 test("lists show the name, and the ID unless it is generated", () => {
   const sink = { type: "postgres", name: "Big orders", config: { table: "orders" } };
-  expect(namesOf({ id: "lake", ...sink })).toEqual({ title: "Big orders", more: "lake · orders" });
-  expect(namesOf({ id: "lake", ...sink, name: "" })).toEqual({ title: "lake", more: "orders" });
+  expect(namesOf({ id: "lake", ...sink })).toEqual({ title: "Big orders", subtitle: "lake · orders" });
+  expect(namesOf({ id: "lake", ...sink, name: "" })).toEqual({ title: "lake", subtitle: "orders" });
   const id = "0198c5f2-7a10-7c4e-9b1d-2f3a4b5c6d7e";
-  expect(namesOf({ id, ...sink })).toEqual({ title: "Big orders", more: "orders" });
-  expect(namesOf({ id, ...sink, name: "" })).toEqual({ title: "orders", more: "" });
+  expect(namesOf({ id, ...sink })).toEqual({ title: "Big orders", subtitle: "orders" });
+  expect(namesOf({ id, ...sink, name: "" })).toEqual({ title: "orders", subtitle: "" });
 });

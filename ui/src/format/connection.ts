@@ -22,7 +22,7 @@ function databaseOf(configValue: (name: string) => string): string {
 /**
  * A one-line description of where a source or sink reads or writes; empty if there is nothing distinctive.
  */
-export function whereOf(connection: Json | undefined): string {
+export function locationOf(connection: Json | undefined): string {
   const config = member(connection, "config");
   const configValue = (name: string) => scalar(member(config, name));
   const type = scalar(member(connection, "type"));
@@ -39,7 +39,7 @@ export function whereOf(connection: Json | undefined): string {
     (table && database ? unitText.tableOn(table, database) : table || database) ||
     configValue("schedule") ||
     // A generator without a rate is unthrottled.
-    (Number(rate) > 0 ? unitText.eachSecond(rate) : "")
+    (Number(rate) > 0 ? unitText.perSecond(rate) : "")
   );
 }
 
@@ -53,19 +53,19 @@ export function newIdOf(connection: Json): string {
 }
 
 /** Matches server-generated IDs, which mean nothing to users. */
-const MADE_UP = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const GENERATED_ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 
 /** The title and subtitle of a source or sink in a list. */
-export function namesOf(connection: Json): { readonly title: string; readonly more: string } {
+export function namesOf(connection: Json): { readonly title: string; readonly subtitle: string } {
   const id = scalar(member(connection, "id"));
-  const isReported = !MADE_UP.test(id);
-  const title = scalar(member(connection, "name")) || (isReported ? id : lineOf(connection));
-  const others = [isReported ? id : "", whereOf(connection)];
-  return { title, more: others.filter((each) => each !== "" && each !== title).join(" · ") };
+  const isUserDefined = !GENERATED_ID.test(id);
+  const title = scalar(member(connection, "name")) || (isUserDefined ? id : connectionLabel(connection));
+  const others = [isUserDefined ? id : "", locationOf(connection)];
+  return { title, subtitle: others.filter((item) => item !== "" && item !== title).join(" · ") };
 }
 
 /** A one-line label for a source or sink: its name, location or ID, in that order. */
-export function lineOf(connection: Json | undefined): string {
+export function connectionLabel(connection: Json | undefined): string {
   const fieldValue = (name: string) => scalar(member(connection, name));
-  return fieldValue("name") || whereOf(connection) || fieldValue("id");
+  return fieldValue("name") || locationOf(connection) || fieldValue("id");
 }

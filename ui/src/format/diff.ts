@@ -25,20 +25,20 @@ export function diffLines(before: string, after: string): DiffLine[] {
     lines.push({ kind: "gone", text: a[index] ?? "", before: index + 1 });
   const pushAdded = (index: number) => lines.push({ kind: "new", text: b[index] ?? "", after: index + 1 });
   for (let index = 0; index < head; index += 1) same(index, index);
-  const [ends, otherEnds] = [a.length - tail, b.length - tail];
-  const commonLines = common(a.slice(head, ends), b.slice(head, otherEnds));
+  const [endA, endB] = [a.length - tail, b.length - tail];
+  const commonLines = commonSubsequence(a.slice(head, endA), b.slice(head, endB));
   let [index, other] = [head, head];
-  for (const [keptAt, keptOther] of [...commonLines, [ends - head, otherEnds - head] as const]) {
-    while (index < head + keptAt) pushRemoved(index++);
-    while (other < head + keptOther) pushAdded(other++);
-    if (index < ends && other < otherEnds) same(index++, other++);
+  for (const [commonA, commonB] of [...commonLines, [endA - head, endB - head] as const]) {
+    while (index < head + commonA) pushRemoved(index++);
+    while (other < head + commonB) pushAdded(other++);
+    if (index < endA && other < endB) same(index++, other++);
   }
-  for (let rest = 0; rest < tail; rest += 1) same(ends + rest, otherEnds + rest);
+  for (let rest = 0; rest < tail; rest += 1) same(endA + rest, endB + rest);
   return lines;
 }
 
 /** The longest common subsequence of lines, as index pairs. */
-function common(a: readonly string[], b: readonly string[]): [number, number][] {
+function commonSubsequence(a: readonly string[], b: readonly string[]): [number, number][] {
   if (a.length * b.length > CELLS_MAX) return [];
   const width = b.length + 1;
   const best = new Uint32Array((a.length + 1) * width);
@@ -62,9 +62,9 @@ function common(a: readonly string[], b: readonly string[]): [number, number][] 
 }
 
 /** Changed lines with surrounding context. `null` marks omitted lines. */
-export function excerpt(lines: readonly DiffLine[], around = 3): (DiffLine | null)[] {
+export function excerpt(lines: readonly DiffLine[], context = 3): (DiffLine | null)[] {
   const near = (index: number) =>
-    lines.slice(Math.max(0, index - around), index + around + 1).some((line) => line.kind !== "same");
+    lines.slice(Math.max(0, index - context), index + context + 1).some((line) => line.kind !== "same");
   const shown: (DiffLine | null)[] = [];
   lines.forEach((line, index) => {
     if (near(index)) shown.push(line);

@@ -21,9 +21,9 @@ test("reassembles split events and ignores keep-alives", async () => {
     encoded.slice(1),
     "\n\nevent: cut",
   );
-  const found = [];
-  for await (const event of serverEvents(stream)) found.push(event);
-  expect(found).toEqual([
+  const actual = [];
+  for await (const event of serverEvents(stream)) actual.push(event);
+  expect(actual).toEqual([
     { name: "messages", data: "[1]" },
     { name: "count", data: "ü" },
   ]);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { bytes, count, plural, rate } from "./numbers";
-import { absolute, ago, span } from "./time";
+import { absolute, ago, formatDuration } from "./time";
 
 test("numbers are exact below 10,000, and unknown is not zero", () => {
   expect([count(9_999), count(12_345), count(4_310_000), count(null)]).toEqual([
@@ -23,12 +23,12 @@ test("times include seconds and the time zone", () => {
   const timeMs = Date.UTC(2026, 10, 25, 3, 4, 5);
   expect(absolute(timeMs, "UTC")).toBe("2026-11-25 03:04:05 UTC");
   expect(absolute(timeMs, "local")).toMatch(/^2026-11-2\d \d\d:\d\d:05 [+−]\d\d:\d\d$/);
-  expect([span(5_000), span(65_000), span(3_700_000), span(90_000_000)]).toEqual([
-    "5 s",
-    "1 min 5 s",
-    "1 h 1 min",
-    "1 d 1 h",
-  ]);
+  expect([
+    formatDuration(5_000),
+    formatDuration(65_000),
+    formatDuration(3_700_000),
+    formatDuration(90_000_000),
+  ]).toEqual(["5 s", "1 min 5 s", "1 h 1 min", "1 d 1 h"]);
   const since = [500, 12_000, 90_000, 7_300_000, 200_000_000].map((passed) => ago(timeMs, timeMs + passed));
   expect(since).toEqual(["now", "12 s ago", "1 min ago", "2 h ago", "2 d ago"]);
 });

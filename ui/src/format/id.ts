@@ -2,7 +2,7 @@
 const ID = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$/;
 
 /** Letters that do not decompose into a base letter and a diacritic. */
-const SPELLED: Readonly<Record<string, string>> = {
+const TRANSLITERATIONS: Readonly<Record<string, string>> = {
   ß: "ss",
   æ: "ae",
   œ: "oe",
@@ -17,13 +17,13 @@ const SPELLED: Readonly<Record<string, string>> = {
  * empty.
  */
 export function idOf(name: string): string {
-  const typed = name.trim();
-  if (ID.test(typed)) return typed;
-  return typed
+  const trimmed = name.trim();
+  if (ID.test(trimmed)) return trimmed;
+  return trimmed
     .toLowerCase()
     .normalize("NFKD")
     .replaceAll(/\p{M}/gu, "")
-    .replaceAll(/[ßæœøđłþ]/g, (char) => SPELLED[char] ?? "")
+    .replaceAll(/[ßæœøđłþ]/g, (char) => TRANSLITERATIONS[char] ?? "")
     .replaceAll(/[^a-z0-9_.]+/g, "-")
     .replace(/^[^a-z0-9]+/, "")
     .slice(0, 100)

@@ -32,7 +32,7 @@ export function locate(text: string, pointer: string): JsonLocation | undefined 
 }
 
 class JsonScanner {
-  private at = 0;
+  private offset = 0;
 
   constructor(private readonly text: string) {}
 
@@ -41,53 +41,53 @@ class JsonScanner {
    * target is not inside it.
    */
   find(segments: readonly string[]): [number, number] {
-    this.space();
-    const from = this.at;
+    this.skipWhitespace();
+    const from = this.offset;
     const [first, ...rest] = segments;
     let inside: [number, number] | undefined;
-    const opened = this.text[this.at];
-    if (opened === "{" || opened === "[") {
-      const closing = opened === "{" ? "}" : "]";
-      this.at += 1;
-      for (let index = 0; !this.closes(closing); index += 1) {
-        const name = opened === "{" ? this.name() : String(index);
-        const found = this.find(name === first ? rest : []);
-        if (name === first) inside = found;
-        this.space();
-        if (this.text[this.at] === ",") this.at += 1;
-        else if (this.text[this.at] !== closing) throw new SyntaxError();
+    const opening = this.text[this.offset];
+    if (opening === "{" || opening === "[") {
+      const closing = opening === "{" ? "}" : "]";
+      this.offset += 1;
+      for (let index = 0; !this.consumeClosing(closing); index += 1) {
+        const name = opening === "{" ? this.readKey() : String(index);
+        const match = this.find(name === first ? rest : []);
+        if (name === first) inside = match;
+        this.skipWhitespace();
+        if (this.text[this.offset] === ",") this.offset += 1;
+        else if (this.text[this.offset] !== closing) throw new SyntaxError();
       }
-    } else this.plain();
-    return inside ?? [from, this.at];
+    } else this.skipScalar();
+    return inside ?? [from, this.offset];
   }
 
-  private space(): void {
-    while (/\s/.test(this.text[this.at] ?? "")) this.at += 1;
+  private skipWhitespace(): void {
+    while (/\s/.test(this.text[this.offset] ?? "")) this.offset += 1;
   }
 
-  private closes(closing: string): boolean {
-    this.space();
-    if (this.text[this.at] !== closing) return false;
-    this.at += 1;
+  private consumeClosing(closing: string): boolean {
+    this.skipWhitespace();
+    if (this.text[this.offset] !== closing) return false;
+    this.offset += 1;
     return true;
   }
 
-  private name(): string {
-    this.space();
-    const from = this.at;
-    this.plain();
-    const name = JSON.parse(this.text.slice(from, this.at)) as unknown;
-    this.space();
-    if (this.text[this.at] !== ":") throw new SyntaxError();
-    this.at += 1;
+  private readKey(): string {
+    this.skipWhitespace();
+    const from = this.offset;
+    this.skipScalar();
+    const name = JSON.parse(this.text.slice(from, this.offset)) as unknown;
+    this.skipWhitespace();
+    if (this.text[this.offset] !== ":") throw new SyntaxError();
+    this.offset += 1;
     return String(name);
   }
 
-  private plain(): void {
+  private skipScalar(): void {
     const rest = /"(?:[^"\\]|\\[^])*"|[^\s,:{}[\]"]+/y;
-    rest.lastIndex = this.at;
-    const found = rest.exec(this.text);
-    if (!found) throw new SyntaxError();
-    this.at += found[0].length;
+    rest.lastIndex = this.offset;
+    const match = rest.exec(this.text);
+    if (!match) throw new SyntaxError();
+    this.offset += match[0].length;
   }
 }

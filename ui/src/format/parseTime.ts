@@ -19,12 +19,12 @@ export function parseTime(text: string, zone: Zone): number | undefined {
   const parts = PARTS.exec(trimmed);
   if (!parts) return undefined;
   const [, year, month, day, hour = "00", minute = "00", second = "00", fraction = "", offset] = parts;
-  const written = `${year ?? ""}-${month ?? ""}-${day ?? ""}T${hour}:${minute}:${second}`;
+  const dateTime = `${year ?? ""}-${month ?? ""}-${day ?? ""}T${hour}:${minute}:${second}`;
   const ms = `.${fraction.slice(0, 3).padEnd(3, "0")}`;
-  const timeMs = Date.parse(written + ms + suffix(offset, zone));
+  const timeMs = Date.parse(dateTime + ms + suffix(offset, zone));
   if (Number.isNaN(timeMs)) return undefined;
   // An out-of-range day would roll over into the next month.
-  return new Date(`${written}Z`).toISOString().startsWith(written) ? timeMs : undefined;
+  return new Date(`${dateTime}Z`).toISOString().startsWith(dateTime) ? timeMs : undefined;
 }
 
 function suffix(offset: string | undefined, zone: Zone): string {

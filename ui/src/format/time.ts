@@ -4,7 +4,7 @@ import { unitText } from "../text/units";
 export type Zone = "local" | "UTC";
 
 /** Formats a duration with its two largest units. */
-export function span(ms: number): string {
+export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   if (seconds < 60) return unitText.s(seconds);
   const minutes = Math.floor(seconds / 60);
@@ -24,12 +24,12 @@ const UNITS = [
 
 /** Formats a relative time with only its largest unit, so that lists do not tick every second. */
 export function ago(ms: number, nowMs: number): string {
-  const passed = nowMs - ms;
-  const unit = UNITS.find(([size]) => passed >= size);
-  return unit ? unitText.ago(unit[1](Math.floor(passed / unit[0]))) : unitText.now;
+  const elapsed = nowMs - ms;
+  const unit = UNITS.find(([size]) => elapsed >= size);
+  return unit ? unitText.ago(unit[1](Math.floor(elapsed / unit[0]))) : unitText.now;
 }
 
-const two = (value: number) => String(value).padStart(2, "0");
+const pad2 = (value: number) => String(value).padStart(2, "0");
 
 /** Formats a timestamp with date, seconds and time zone. */
 export function absolute(ms: number, zone: Zone): string {
@@ -39,10 +39,10 @@ export function absolute(ms: number, zone: Zone): string {
       .toISOString()
       .replace("T", " ")
       .replace(/\.\d+Z$/, " UTC");
-  const date = `${time.getFullYear()}-${two(time.getMonth() + 1)}-${two(time.getDate())}`;
-  const clock = `${two(time.getHours())}:${two(time.getMinutes())}:${two(time.getSeconds())}`;
+  const date = `${time.getFullYear()}-${pad2(time.getMonth() + 1)}-${pad2(time.getDate())}`;
+  const clock = `${pad2(time.getHours())}:${pad2(time.getMinutes())}:${pad2(time.getSeconds())}`;
   const minutes = -time.getTimezoneOffset();
-  const offset = `${minutes < 0 ? "−" : "+"}${two(Math.floor(Math.abs(minutes) / 60))}:${two(Math.abs(minutes) % 60)}`;
+  const offset = `${minutes < 0 ? "−" : "+"}${pad2(Math.floor(Math.abs(minutes) / 60))}:${pad2(Math.abs(minutes) % 60)}`;
   return `${date} ${clock} ${offset}`;
 }
 

@@ -23,7 +23,9 @@ export function Diff({ before, after, label }: { before: string; after: string; 
       <ScrollArea.Autosize mah={420} type="auto" viewportProps={{ tabIndex: 0, "aria-label": label }}>
         <Table withRowBorders={false} verticalSpacing={0} fz="xs" aria-label={label}>
           <Table.Tbody>
-            {shown.map((line, index) => (line ? <Line key={index} line={line} /> : <Left key={index} />))}
+            {shown.map((line, index) =>
+              line ? <Line key={index} line={line} /> : <CollapsedLines key={index} />,
+            )}
           </Table.Tbody>
         </Table>
       </ScrollArea.Autosize>
@@ -49,12 +51,12 @@ function Line({ line }: { line: DiffLine }) {
   );
 }
 
-function Left() {
+function CollapsedLines() {
   return (
     <Table.Tr>
       <Table.Td colSpan={3} c="dimmed" ta="center">
         <span aria-hidden>⋯</span>
-        <VisuallyHidden>{text.left}</VisuallyHidden>
+        <VisuallyHidden>{text.collapsed}</VisuallyHidden>
       </Table.Td>
     </Table.Tr>
   );

@@ -27,9 +27,9 @@ export interface Form {
   /** Known message fields, for suggestions. */
   readonly fields?: readonly string[];
   /** An extra note to show below the field at a pointer. */
-  readonly note?: { readonly below: string; readonly says: ReactNode } | undefined;
+  readonly note?: { readonly pointer: string; readonly content: ReactNode } | undefined;
   /** Custom field renderers, by pointer. */
-  readonly own?: Readonly<Record<string, (props: FieldProps) => ReactNode>> | undefined;
+  readonly customFields?: Readonly<Record<string, (props: FieldProps) => ReactNode>> | undefined;
 }
 
 export const FormContext = createContext<Form>({ root: {}, problems: [], readOnly: false });
@@ -49,11 +49,11 @@ export function useInput({ schema: rawSchema, label, pointer, required }: FieldP
   const { root, problems, readOnly, fields } = useContext(FormContext);
   const schema = resolveSchema(root, rawSchema);
   const unit = schema["x-unit"];
-  const own = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
+  const errors = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
   return {
     schema,
     readOnly,
-    known: schema.format === "field" || schema.format === "vrl" ? (fields ?? []) : [],
+    suggestions: schema.format === "field" || schema.format === "vrl" ? (fields ?? []) : [],
     props: {
       id: pointer,
       label: unit ? `${label} (${unit})` : label,
@@ -61,8 +61,8 @@ export function useInput({ schema: rawSchema, label, pointer, required }: FieldP
       placeholder: placeholder(schema),
       required: required ?? false,
       error:
-        own.length > 0 ? (
-          <ServerMessage>{own.map((problem) => problem.message).join("; ")}</ServerMessage>
+        errors.length > 0 ? (
+          <ServerMessage>{errors.map((problem) => problem.message).join("; ")}</ServerMessage>
         ) : undefined,
       disabled: readOnly,
       // Tells the sample field picker what can be inserted here.
@@ -85,8 +85,8 @@ export function Description({ children }: { children: string }) {
 
 /** The form field for one value. */
 export function Field(props: FieldProps) {
-  const { own } = useContext(FormContext);
-  const renderCustom = own?.[props.pointer];
+  const { customFields } = useContext(FormContext);
+  const renderCustom = customFields?.[props.pointer];
   return renderCustom ? renderCustom(props) : <SchemaField {...props} />;
 }
 
@@ -107,7 +107,7 @@ export function SchemaField(props: FieldProps) {
       return <LiteralField {...props} />;
     case "integer":
     case "number":
-      return <NumberField {...props} whole={kind.kind === "integer"} />;
+      return <NumberField {...props} isInteger={kind.kind === "integer"} />;
     case "boolean":
       return <BooleanField {...props} />;
     case "choice":
@@ -123,7 +123,7 @@ export function SchemaField(props: FieldProps) {
         </FieldGroup>
       );
     case "variants":
-      return <VariantsField {...props} by={kind.by} variants={kind.variants} />;
+      return <VariantsField {...props} discriminator={kind.discriminator} variants={kind.variants} />;
     case "json":
       return <JsonField {...props} />;
   }

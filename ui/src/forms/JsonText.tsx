@@ -35,11 +35,11 @@ export function JsonText({
   title: string;
   problems: readonly ProblemAt[];
 }) {
-  const area = useRef<HTMLTextAreaElement>(null);
-  const go = (pointer: string) => {
+  const textareaRef = useRef<HTMLTextAreaElement>(null);
+  const goToPointer = (pointer: string) => {
     const range = locate(value, pointer);
-    if (!range || !area.current) return;
-    const { current } = area;
+    if (!range || !textareaRef.current) return;
+    const { current } = textareaRef;
     current.focus();
     current.setSelectionRange(range.from, range.to);
     const lines = value.split("\n").length;
@@ -48,7 +48,7 @@ export function JsonText({
   return (
     <>
       <Textarea
-        ref={area}
+        ref={textareaRef}
         label={label}
         description={description}
         spellCheck={false}
@@ -65,7 +65,7 @@ export function JsonText({
         title={title}
         problems={problems}
         line={(pointer) => locate(value, pointer)?.line}
-        onGo={go}
+        onNavigate={goToPointer}
       />
     </>
   );

@@ -15,12 +15,12 @@ export function SearchBox({
   value: string | undefined;
   onChange: (next: string | undefined) => void;
 }) {
-  const [typed, setTyped] = useState(value ?? "");
+  const [inputText, setInputText] = useState(value ?? "");
   const [sent, setSent] = useState(value);
   // The browser's Back button changes the URL without typing.
   if (value !== sent) {
     setSent(value);
-    setTyped(value ?? "");
+    setInputText(value ?? "");
   }
   const send = useDebouncedCallback((next: string) => {
     const searchText = next.trim() || undefined;
@@ -35,9 +35,9 @@ export function SearchBox({
       leftSection={<IconSearch size={16} aria-hidden />}
       maw={360}
       style={{ flex: "1 1 200px" }}
-      value={typed}
+      value={inputText}
       onChange={(event) => {
-        setTyped(event.currentTarget.value);
+        setInputText(event.currentTarget.value);
         send(event.currentTarget.value);
       }}
     />
@@ -67,7 +67,7 @@ export function Pages({
           total={pages}
           value={page}
           onChange={(next) => onChange(next === 1 ? undefined : next)}
-          getItemProps={(each) => ({ "aria-label": listingText.page(each) })}
+          getItemProps={(item) => ({ "aria-label": listingText.page(item) })}
           getControlProps={(control) => ({ "aria-label": listingText.pager[control] })}
         />
       )}

@@ -9,13 +9,13 @@ export function Problems({
   title,
   problems,
   line,
-  onGo,
+  onNavigate,
 }: {
   title: string;
   problems: readonly ProblemAt[];
   /** Maps a pointer to a line number, if the document is shown as text. */
   line?: (pointer: string) => number | undefined;
-  onGo: (pointer: string) => void;
+  onNavigate: (pointer: string) => void;
 }) {
   if (problems.length === 0) return null;
   const hasErrors = problems.some((problem) => !problem.warning);
@@ -39,7 +39,7 @@ export function Problems({
                     size="sm"
                     c="inherit"
                     underline="always"
-                    onClick={() => onGo(problem.pointer)}
+                    onClick={() => onNavigate(problem.pointer)}
                   >
                     <Code>{problem.pointer}</Code>
                     {lineNumber !== undefined && ` ${unitText.line(lineNumber)}`}

@@ -1,42 +1,43 @@
 import { Textarea } from "@mantine/core";
 import { useRef, useState, type KeyboardEvent } from "react";
 import { scalar } from "../format/exact";
-import { settingsText } from "../text/editor";
+import { optionText } from "../text/editor";
 import { useInput, type FieldProps } from "./Field";
 import { suggest, type Suggestion } from "./suggest";
 
-const text = settingsText.program;
+const text = optionText.program;
 
 /** A VRL input with autocomplete: arrow keys select, Enter accepts and Escape closes. */
 export function ProgramField(props: FieldProps) {
-  const { props: input, known, readOnly } = useInput(props);
+  const { props: input, suggestions, readOnly } = useInput(props);
   const field = useRef<HTMLTextAreaElement>(null);
   const [cursor, setCursor] = useState<number>();
-  const [chosen, setChosen] = useState(-1);
+  const [activeIndex, setActiveIndex] = useState(-1);
   const value = scalar(props.value);
-  const { from, all } =
-    cursor === undefined || readOnly ? { from: 0, all: [] } : suggest(value, cursor, known);
+  const { from, items } =
+    cursor === undefined || readOnly ? { from: 0, items: [] } : suggest(value, cursor, suggestions);
   const list = `${input.id} offered`;
   const option = (index: number) => `${list} ${index}`;
   const close = () => {
     setCursor(undefined);
-    setChosen(-1);
+    setActiveIndex(-1);
   };
-  const take = ({ put }: Suggestion) => {
+  const accept = ({ insertText }: Suggestion) => {
     const end = cursor ?? value.length;
-    props.onChange(value.slice(0, from) + put + value.slice(end));
+    props.onChange(value.slice(0, from) + insertText + value.slice(end));
     close();
     requestAnimationFrame(() => {
       field.current?.focus();
-      field.current?.setSelectionRange(from + put.length, from + put.length);
+      field.current?.setSelectionRange(from + insertText.length, from + insertText.length);
     });
   };
   const onKeyDown = (event: KeyboardEvent) => {
-    const picked = all[chosen];
-    if (all.length === 0) return;
-    if (event.key === "ArrowDown") setChosen((chosen + 1) % all.length);
-    else if (event.key === "ArrowUp" && picked) setChosen((chosen + all.length - 1) % all.length);
-    else if (event.key === "Enter" && picked) take(picked);
+    const active = items[activeIndex];
+    if (items.length === 0) return;
+    if (event.key === "ArrowDown") setActiveIndex((activeIndex + 1) % items.length);
+    else if (event.key === "ArrowUp" && active)
+      setActiveIndex((activeIndex + items.length - 1) % items.length);
+    else if (event.key === "Enter" && active) accept(active);
     else if (event.key === "Escape") {
       event.stopPropagation();
       close();
@@ -57,32 +58,38 @@ export function ProgramField(props: FieldProps) {
         styles={{ input: { fontFamily: "var(--mantine-font-family-monospace)" } }}
         role="combobox"
         aria-autocomplete="list"
-        aria-expanded={all.length > 0}
+        aria-expanded={items.length > 0}
         aria-controls={list}
-        aria-activedescendant={chosen >= 0 ? option(chosen) : undefined}
+        aria-activedescendant={activeIndex >= 0 ? option(activeIndex) : undefined}
         value={value}
         onChange={(event) => {
           props.onChange(event.currentTarget.value || undefined);
           setCursor(event.currentTarget.selectionStart);
-          setChosen(-1);
+          setActiveIndex(-1);
         }}
         onKeyDown={onKeyDown}
         onBlur={close}
       />
-      <ul id={list} role="listbox" aria-label={text.offered} className="offered" hidden={all.length === 0}>
-        {all.map((each, index) => (
+      <ul
+        id={list}
+        role="listbox"
+        aria-label={text.suggestions}
+        className="offered"
+        hidden={items.length === 0}
+      >
+        {items.map((item, index) => (
           <li
-            key={each.shown}
+            key={item.label}
             id={option(index)}
             role="option"
-            aria-selected={index === chosen}
+            aria-selected={index === activeIndex}
             // Keep focus in the input.
             onMouseDown={(event) => {
               event.preventDefault();
-              take(each);
+              accept(item);
             }}
           >
-            {each.shown}
+            {item.label}
           </li>
         ))}
       </ul>

@@ -8,13 +8,13 @@ export function ThreeWayDiff({
   base,
   mine,
   theirs,
-  clashes,
+  conflicts,
 }: {
   base: string;
   mine: string;
   theirs: string;
   /** Paths that both sides changed. */
-  clashes: readonly ConflictPath[];
+  conflicts: readonly ConflictPath[];
 }) {
   return (
     <>
@@ -26,14 +26,14 @@ export function ThreeWayDiff({
         {text.mine}
       </Text>
       <Diff before={base} after={mine} label={text.mine} />
-      {clashes.length > 0 && (
+      {conflicts.length > 0 && (
         <>
           <Text size="sm" fw={600}>
-            {text.clashes}
+            {text.conflicts}
           </Text>
           <List size="sm">
-            {clashes.map((clash) => (
-              <List.Item key={text.at(clash)}>{text.at(clash)}</List.Item>
+            {conflicts.map((conflict) => (
+              <List.Item key={text.path(conflict)}>{text.path(conflict)}</List.Item>
             ))}
           </List>
         </>

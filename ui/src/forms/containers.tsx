@@ -31,50 +31,50 @@ import {
 export function ObjectField({ schema: rawSchema, pointer, value, onChange }: FieldProps) {
   const { root, problems, note } = useContext(FormContext);
   const schema = resolveSchema(root, rawSchema);
-  const members = Object.entries(schema.properties ?? {}).filter(([, each]) => !each["x-hidden"]);
-  const advanced = members.filter(([, each]) => each["x-advanced"]);
-  const usual = members.filter(([, each]) => !each["x-advanced"]);
-  const touched = advanced.some(
+  const members = Object.entries(schema.properties ?? {}).filter(([, property]) => !property["x-hidden"]);
+  const advanced = members.filter(([, property]) => property["x-advanced"]);
+  const common = members.filter(([, property]) => !property["x-advanced"]);
+  const hasAdvancedValues = advanced.some(
     ([name]) =>
       member(value, name) !== undefined ||
       problems.some((problem) => problem.pointer.startsWith(childPointer(pointer, name))),
   );
   const [open, more] = useDisclosure(false);
   const unknown = unknownKeys(root, rawSchema, value);
-  const field = ([name, each]: [string, Schema]) => (
+  const field = ([name, property]: [string, Schema]) => (
     <Fragment key={name}>
       <Field
-        schema={each}
+        schema={property}
         label={name}
         pointer={childPointer(pointer, name)}
         value={member(value, name)}
         onChange={(next) => onChange(withMember(value, name, next))}
         required={schema.required?.includes(name)}
       />
-      {note?.below === childPointer(pointer, name) && note.says}
+      {note?.pointer === childPointer(pointer, name) && note.content}
     </Fragment>
   );
   return (
     <Stack gap="sm">
       {schema["x-row"] ? (
         <Group gap="xs" align="flex-start">
-          {usual.map((each) => (
-            <Box key={each[0]} style={{ flex: "1 1 84px", minWidth: 0 }}>
-              {field(each)}
+          {common.map((item) => (
+            <Box key={item[0]} style={{ flex: "1 1 84px", minWidth: 0 }}>
+              {field(item)}
             </Box>
           ))}
         </Group>
       ) : (
-        usual.map(field)
+        common.map(field)
       )}
       {advanced.length > 0 && (
         <Box data-fold>
-          {!touched && (
+          {!hasAdvancedValues && (
             <Button size="compact-sm" variant="subtle" aria-expanded={open} onClick={more.toggle} mb="xs">
               {text.advanced} ({advanced.length})
             </Button>
           )}
-          <Collapse expanded={open || touched}>
+          <Collapse expanded={open || hasAdvancedValues}>
             <Stack gap="sm">{advanced.map(field)}</Stack>
           </Collapse>
         </Box>
@@ -164,10 +164,10 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
   const { value, onChange, pointer, schema } = props;
   const [initial] = useState(() => (isObject(value) ? value : {}));
   const [rows, setRows] = useState<readonly Row[]>(() => {
-    const initialEntries = Object.entries(initial).filter(([, each]) => each !== null);
+    const initialEntries = Object.entries(initial).filter(([, property]) => property !== null);
     if (initialEntries.length === 0 && resolveSchema(root, schema).minProperties)
       return [{ key: 0, name: "", value: undefined }];
-    return initialEntries.map(([name, each], key) => ({ key, name, value: each }));
+    return initialEntries.map(([name, property], key) => ({ key, name, value: property }));
   });
   const set = (next: readonly Row[]) => {
     setRows(next);
@@ -183,7 +183,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
     onChange(Object.keys(all).length === 0 ? undefined : all);
   };
   const more = () => {
-    const key = 1 + rows.reduce((most, row) => Math.max(most, row.key), -1);
+    const key = 1 + rows.reduce((max, row) => Math.max(max, row.key), -1);
     setRows([...rows, { key, name: "", value: undefined }]);
   };
   if (typeof value === "string") {
@@ -192,7 +192,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
   return (
     <FieldGroup {...props}>
       <Stack gap="xs">
-        {rows.map(({ key, name, value: each }, index) => (
+        {rows.map(({ key, name, value: property }, index) => (
           <Group key={key} gap="xs" align="flex-start" wrap="nowrap">
             <TextInput
               label={text.map.name}
@@ -201,7 +201,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
               disabled={readOnly}
               value={name}
               onChange={(event) =>
-                set(rows.with(index, { key, name: event.currentTarget.value, value: each }))
+                set(rows.with(index, { key, name: event.currentTarget.value, value: property }))
               }
               style={{ flex: 1, minWidth: 0 }}
             />
@@ -210,7 +210,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
                 schema={values}
                 label={text.map.value}
                 pointer={childPointer(pointer, name)}
-                value={each}
+                value={property}
                 onChange={(next) => set(rows.with(index, { key, name, value: next }))}
               />
             </Box>
@@ -241,31 +241,37 @@ function TextRow(props: FieldProps) {
 
 /** A tagged union: the variant selector, then its fields. */
 export function VariantsField({
-  by,
+  discriminator,
   variants,
   ...props
-}: FieldProps & { by: string; variants: readonly Variant[] }) {
+}: FieldProps & { discriminator: string; variants: readonly Variant[] }) {
   const { readOnly } = useContext(FormContext);
   const { value, onChange, pointer } = props;
-  const chosen = variants.find((variant) => variant.value === scalar(member(value, by)));
+  const selected = variants.find((variant) => variant.value === scalar(member(value, discriminator)));
   return (
     <Fieldset legend={props.label} p="sm">
       <Stack gap="sm">
         <NativeSelect
-          id={childPointer(pointer, by)}
-          label={by}
+          id={childPointer(pointer, discriminator)}
+          label={discriminator}
           disabled={readOnly}
-          value={chosen?.value ?? ""}
+          value={selected?.value ?? ""}
           onChange={(event) =>
-            onChange(event.currentTarget.value === "" ? undefined : { [by]: event.currentTarget.value })
+            onChange(
+              event.currentTarget.value === "" ? undefined : { [discriminator]: event.currentTarget.value },
+            )
           }
           data={[
             { value: "", label: text.flag.unset },
             ...variants.map((variant) => ({ value: variant.value, label: variant.value })),
           ]}
         />
-        {chosen && (
-          <ObjectField {...props} key={chosen.value} schema={withConstant(chosen.schema, by, chosen.value)} />
+        {selected && (
+          <ObjectField
+            {...props}
+            key={selected.value}
+            schema={withConstant(selected.schema, discriminator, selected.value)}
+          />
         )}
       </Stack>
     </Fieldset>
@@ -273,7 +279,7 @@ export function VariantsField({
 }
 
 /** The discriminator is a known field, but has its own input above. */
-function withConstant(schema: Schema, by: string, value: string): Schema {
+function withConstant(schema: Schema, discriminator: string, value: string): Schema {
   const hidden: Schema = { const: value, "x-hidden": true };
-  return { ...schema, properties: { ...schema.properties, [by]: hidden } };
+  return { ...schema, properties: { ...schema.properties, [discriminator]: hidden } };
 }

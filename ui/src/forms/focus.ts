@@ -7,15 +7,15 @@ export function focusField(pointer: string): void {
     const field = document.getElementById(current);
     if (!field) continue;
     field.closest("[data-fold]")?.querySelector<HTMLElement>(":scope > button[aria-expanded=false]")?.click();
-    show(field);
+    focusWhenVisible(field);
     return;
   }
 }
 
-function show(field: HTMLElement, frames = FRAMES_MAX): void {
+function focusWhenVisible(field: HTMLElement, frames = FRAMES_MAX): void {
   field.focus();
   if (document.activeElement !== field && frames > 0) {
-    requestAnimationFrame(() => show(field, frames - 1));
+    requestAnimationFrame(() => focusWhenVisible(field, frames - 1));
     return;
   }
   field.scrollIntoView({ block: "center" });

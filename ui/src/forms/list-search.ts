@@ -33,4 +33,4 @@ export function readFilterSearch(kind: ResourceKind, search: Record<string, unkn
 }
 
 /** Converts URL state to an API query. */
-export const pageOf = ({ page = 1, ...narrow }: FilterSearch) => ({ page, limit: PAGE_ROWS, ...narrow });
+export const pageOf = ({ page = 1, ...filter }: FilterSearch) => ({ page, limit: PAGE_ROWS, ...filter });

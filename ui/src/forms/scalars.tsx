@@ -11,21 +11,21 @@ import { isStoredSecret, type Choice } from "./schema";
  * A string input that suggests known message fields. An empty value is omitted, so that the default applies.
  */
 export function TextField(props: FieldProps) {
-  const { props: input, known } = useInput(props);
+  const { props: input, suggestions } = useInput(props);
   const list = `${input.id} known`;
   return (
     <>
       <TextInput
         {...input}
-        {...(known.length > 0 ? { list } : {})}
+        {...(suggestions.length > 0 ? { list } : {})}
         autoComplete="off"
         value={scalar(props.value)}
         onChange={(event) => props.onChange(event.currentTarget.value || undefined)}
       />
-      {known.length > 0 && (
+      {suggestions.length > 0 && (
         <datalist id={list}>
-          {known.map((each) => (
-            <option key={each} value={each} />
+          {suggestions.map((suggestion) => (
+            <option key={suggestion} value={suggestion} />
           ))}
         </datalist>
       )}
@@ -51,12 +51,12 @@ export function ScriptField(props: FieldProps) {
 }
 
 /** Parses input as JSON, falling back to a plain string. */
-export function readLiteral(typed: string): Json | undefined {
-  if (typed.trim() === "") return undefined;
+export function readLiteral(inputText: string): Json | undefined {
+  if (inputText.trim() === "") return undefined;
   try {
-    return parseExact(typed);
+    return parseExact(inputText);
   } catch {
-    return typed;
+    return inputText;
   }
 }
 
@@ -74,14 +74,14 @@ export function writeLiteral(value: Json | undefined): string {
  */
 export function LiteralField(props: FieldProps) {
   const { props: input } = useInput(props);
-  const [typed, setTyped] = useState(() => writeLiteral(props.value));
+  const [inputText, setInputText] = useState(() => writeLiteral(props.value));
   return (
     <TextInput
       {...input}
       autoComplete="off"
-      value={typed}
+      value={inputText}
       onChange={(event) => {
-        setTyped(event.currentTarget.value);
+        setInputText(event.currentTarget.value);
         props.onChange(readLiteral(event.currentTarget.value));
       }}
     />
@@ -89,18 +89,18 @@ export function LiteralField(props: FieldProps) {
 }
 
 /** Parses a number without losing digits. References such as `${env:PORT}` are preserved. */
-export function readNumber(typed: string): Json | undefined {
-  const trimmed = typed.trim();
+export function readNumber(inputText: string): Json | undefined {
+  const trimmed = inputText.trim();
   if (trimmed === "") return undefined;
-  return /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/.test(trimmed) ? new LosslessNumber(trimmed) : typed;
+  return /^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?$/.test(trimmed) ? new LosslessNumber(trimmed) : inputText;
 }
 
-export function NumberField({ whole, ...props }: FieldProps & { whole: boolean }) {
+export function NumberField({ isInteger, ...props }: FieldProps & { isInteger: boolean }) {
   const { props: input } = useInput(props);
   return (
     <TextInput
       {...input}
-      inputMode={whole ? "numeric" : "decimal"}
+      inputMode={isInteger ? "numeric" : "decimal"}
       autoComplete="off"
       value={scalar(props.value)}
       onChange={(event) => props.onChange(readNumber(event.currentTarget.value))}
@@ -118,8 +118,8 @@ export function BooleanField(props: FieldProps) {
       {...input}
       value={scalar(props.value)}
       onChange={(event) => {
-        const chosen = event.currentTarget.value;
-        props.onChange(chosen === "" ? undefined : chosen === "true");
+        const selected = event.currentTarget.value;
+        props.onChange(selected === "" ? undefined : selected === "true");
       }}
       data={[
         { value: "", label: unset },
@@ -141,7 +141,7 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
   const value = matchingChoice?.value ?? rawValue;
   const isKnown = value === "" || choices.some((choice) => choice.value === value);
   const unset = schema.default == null ? text.flag.unset : text.flag.default(scalar(schema.default));
-  const chosen = choices.find((choice) => choice.value === (value || scalar(schema.default)));
+  const selected = choices.find((choice) => choice.value === (value || scalar(schema.default)));
   return (
     <div>
       <NativeSelect
@@ -150,13 +150,13 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
         onChange={(event) => props.onChange(event.currentTarget.value || undefined)}
         data={[
           { value: "", label: unset },
-          ...choices.map(({ value: each, label = each }) => ({ value: each, label })),
+          ...choices.map(({ value, label = value }) => ({ value, label })),
           ...(isKnown ? [] : [{ value, label: value }]),
         ]}
       />
-      {chosen?.description && !chosen.description.includes(`\`${chosen.value}\`.`) && (
+      {selected?.description && !selected.description.includes(`\`${selected.value}\`.`) && (
         <Text size="xs" c="dimmed" mt={4}>
-          <ServerMessage>{`${chosen.value}: ${chosen.description}`}</ServerMessage>
+          <ServerMessage>{`${selected.value}: ${selected.description}`}</ServerMessage>
         </Text>
       )}
     </div>
@@ -177,13 +177,13 @@ export function SecretField(props: FieldProps) {
   );
   const [replacing, setReplacing] = useState(false);
   // After a button press, focus moves to the control that replaces it.
-  const [isHere, setHere] = useState(false);
+  const [shouldFocus, setShouldFocus] = useState(false);
   const replace = () => {
-    setHere(true);
+    setShouldFocus(true);
     setReplacing(true);
   };
-  const put = (next: Json | undefined) => {
-    setHere(true);
+  const commit = (next: Json | undefined) => {
+    setShouldFocus(true);
     setReplacing(false);
     onChange(next);
   };
@@ -200,18 +200,18 @@ export function SecretField(props: FieldProps) {
         <Group gap="xs" mt={4}>
           <Text size="sm">{removed ? text.secret.removed : text.secret.set}</Text>
           {!readOnly && !removed && (
-            <Small label={label} isNext={isHere} onClick={replace}>
+            <FieldButton label={label} autoFocus={shouldFocus} onClick={replace}>
               {text.secret.replace}
-            </Small>
+            </FieldButton>
           )}
           {!readOnly && (
-            <Small
+            <FieldButton
               label={label}
-              isNext={isHere && removed}
-              onClick={() => put(removed ? storedSecret : null)}
+              autoFocus={shouldFocus && removed}
+              onClick={() => commit(removed ? storedSecret : null)}
             >
               {removed ? text.secret.keep : text.secret.remove}
-            </Small>
+            </FieldButton>
           )}
         </Group>
       </Input.Wrapper>
@@ -225,7 +225,7 @@ export function SecretField(props: FieldProps) {
         {...(/^\$\{(env|file):/.test(shown) ? { visible: true } : {})}
         placeholder={text.optional}
         autoComplete="new-password"
-        autoFocus={isHere}
+        autoFocus={shouldFocus}
         visibilityToggleButtonProps={{ "aria-label": `${text.secret.show}: ${label}`, tabIndex: 0 }}
         value={shown}
         onChange={(event) => onChange(event.currentTarget.value || storedSecret)}
@@ -235,9 +235,9 @@ export function SecretField(props: FieldProps) {
           <ServerMessage>{text.secret.hint}</ServerMessage>
         </Text>
         {storedSecret !== undefined && (
-          <Small label={label} onClick={() => put(storedSecret)}>
+          <FieldButton label={label} onClick={() => commit(storedSecret)}>
             {text.secret.keep}
-          </Small>
+          </FieldButton>
         )}
       </Group>
     </div>
@@ -245,15 +245,15 @@ export function SecretField(props: FieldProps) {
 }
 
 /** A small button whose accessible name includes its field's label. */
-function Small({
+function FieldButton({
   label,
-  isNext = false,
+  autoFocus = false,
   onClick,
   children,
 }: {
   label: string;
   /** Focused on mount. */
-  isNext?: boolean;
+  autoFocus?: boolean;
   onClick: () => void;
   children: string;
 }) {
@@ -261,7 +261,7 @@ function Small({
     <Button
       size="compact-xs"
       variant="default"
-      autoFocus={isNext}
+      autoFocus={autoFocus}
       onClick={onClick}
       aria-label={`${children}: ${label}`}
     >
@@ -275,7 +275,9 @@ function Small({
  */
 export function JsonField(props: FieldProps) {
   const { props: input } = useInput(props);
-  const [typed, setTyped] = useState(() => (props.value === undefined ? "" : printExact(props.value)));
+  const [inputText, setInputText] = useState(() =>
+    props.value === undefined ? "" : printExact(props.value),
+  );
   const [error, setError] = useState<string>();
   return (
     <Textarea
@@ -285,10 +287,10 @@ export function JsonField(props: FieldProps) {
       maxRows={16}
       styles={{ input: { fontFamily: "var(--mantine-font-family-monospace)" } }}
       error={error ?? input.error}
-      value={typed}
+      value={inputText}
       onChange={(event) => {
         const next = event.currentTarget.value;
-        setTyped(next);
+        setInputText(next);
         try {
           props.onChange(next.trim() === "" ? undefined : parseExact(next));
           setError(undefined);

@@ -40,11 +40,10 @@ test("variants are distinguished by their constant field", () => {
       { type: "object", properties: { type: { const: "ring" }, messages: { type: "integer" } } },
     ],
   };
-  const found = kind(schema);
-  expect(found.kind === "variants" && [found.by, found.variants.map((each) => each.value)]).toEqual([
-    "type",
-    ["file", "ring"],
-  ]);
+  const actual = kind(schema);
+  expect(
+    actual.kind === "variants" && [actual.discriminator, actual.variants.map((variant) => variant.value)],
+  ).toEqual(["type", ["file", "ring"]]);
 });
 
 test("follows references without looping", () => {
@@ -71,8 +70,8 @@ test("D12: a stored secret is sent back as its marker, never as a string", () =>
 });
 
 test("a missing field's error is attached to that field", () => {
-  const found = { pointer: "/config", message: "`table` is missing", warning: false };
-  expect(attachToFields([found])[0]?.pointer).toBe("/config/table");
+  const actual = { pointer: "/config", message: "`table` is missing", warning: false };
+  expect(attachToFields([actual])[0]?.pointer).toBe("/config/table");
   const other = { pointer: "/config/port", message: "`0` is less than 1", warning: false };
   expect(attachToFields([other])).toEqual([other]);
 });

@@ -58,14 +58,14 @@ export type InputKind =
   | { readonly kind: "list"; readonly items: Schema }
   | { readonly kind: "map"; readonly values: Schema }
   | { readonly kind: "object"; readonly properties: Readonly<Record<string, Schema>> }
-  | { readonly kind: "variants"; readonly by: string; readonly variants: readonly Variant[] };
+  | { readonly kind: "variants"; readonly discriminator: string; readonly variants: readonly Variant[] };
 
 /** Resolves references and drops `null` from the type, since it is equivalent to absent. */
 export function resolveSchema(root: Schema, schema: Schema, depth = 0): Schema {
   if (depth > 16) return {};
   if (schema.$ref?.startsWith("#")) {
     const { $ref, ...rest } = schema;
-    return resolveSchema(root, { ...pointed(root, $ref.slice(1)), ...rest }, depth + 1);
+    return resolveSchema(root, { ...schemaAt(root, $ref.slice(1)), ...rest }, depth + 1);
   }
   const branches = schema.anyOf ?? schema.oneOf;
   const present = branches?.filter((branch) => branch.type !== "null");
@@ -81,7 +81,7 @@ export function resolveSchema(root: Schema, schema: Schema, depth = 0): Schema {
   return schema;
 }
 
-function pointed(root: Schema, pointer: string): Schema {
+function schemaAt(root: Schema, pointer: string): Schema {
   let current: unknown = root;
   for (const step of pointer.split("/").slice(1)) {
     current = isObject(current) ? current[step.replaceAll("~1", "/").replaceAll("~0", "~")] : undefined;
@@ -143,13 +143,15 @@ function variantsOf(root: Schema, schema: Schema): InputKind | undefined {
     const value = branch.properties?.[name]?.const;
     return typeof value === "string" ? value : undefined;
   };
-  const by = names.find((name) => branches.every((branch) => constant(branch, name) !== undefined));
-  if (by === undefined) return undefined;
+  const discriminator = names.find((name) =>
+    branches.every((branch) => constant(branch, name) !== undefined),
+  );
+  if (discriminator === undefined) return undefined;
   const variants = branches.map((branch) => {
-    const properties = omit(branch.properties ?? {}, by);
-    return { value: constant(branch, by) ?? "", schema: { ...branch, properties } };
+    const properties = omit(branch.properties ?? {}, discriminator);
+    return { value: constant(branch, discriminator) ?? "", schema: { ...branch, properties } };
   });
-  return { kind: "variants", by, variants };
+  return { kind: "variants", discriminator, variants };
 }
 
 /** Whether a value is the marker of a stored secret. */
@@ -166,7 +168,7 @@ export function unknownKeys(root: Schema, schema: Schema, value: Json | undefine
 }
 
 /** The schema with the defaults for a new document. */
-export function forNew(schema: Schema): Schema {
+export function withNewDefaults(schema: Schema): Schema {
   const properties = Object.entries(schema.properties ?? {}).map(([name, property]) => {
     const newDefault = property["x-new"];
     return [name, newDefault === undefined ? property : { ...property, default: newDefault }] as const;
@@ -178,5 +180,5 @@ export function forNew(schema: Schema): Schema {
 export function withMember(value: Json | undefined, name: string, next: Json | undefined): JsonObject {
   const before = isObject(value) ? value : {};
   if (next !== undefined) return { ...before, [name]: next };
-  return Object.fromEntries(Object.entries(before).filter(([each]) => each !== name));
+  return Object.fromEntries(Object.entries(before).filter(([property]) => property !== name));
 }

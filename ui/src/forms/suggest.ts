@@ -3,22 +3,22 @@ import described from "../editor/described.json";
 /** An autocomplete suggestion. */
 export interface Suggestion {
   /** The replacement text. */
-  readonly put: string;
+  readonly insertText: string;
   /** The display text. */
-  readonly shown: string;
+  readonly label: string;
 }
 
 export interface Suggestions {
   /** The offset where the replaced text starts. */
   readonly from: number;
-  readonly all: readonly Suggestion[];
+  readonly items: readonly Suggestion[];
 }
 
 /** Maximum number of suggestions. */
-const MOST = 8;
+const MAX_SUGGESTIONS = 8;
 
 /** Message attributes outside the payload. */
-const BESIDE = [
+const ATTRIBUTES = [
   "%before",
   "%database",
   "%headers",
@@ -33,7 +33,7 @@ const BESIDE = [
 ];
 
 /** Converts a field path to VRL: `items.0.sku` becomes `.items[0].sku`. */
-export function pathOf(field: string): string {
+export function vrlPathOf(field: string): string {
   const steps = field.split(".").map((name) => {
     if (/^\d+$/.test(name)) return `[${name}]`;
     return /^[A-Za-z_@][\w@]*$/.test(name) ? `.${name}` : `.${JSON.stringify(name)}`;
@@ -43,8 +43,8 @@ export function pathOf(field: string): string {
 }
 
 const FUNCTIONS: readonly Suggestion[] = described.functions.map((signature) => ({
-  put: signature.slice(0, signature.indexOf("(") + 1),
-  shown: signature,
+  insertText: signature.slice(0, signature.indexOf("(") + 1),
+  label: signature,
 }));
 
 /** Suggestions at the cursor: fields after `.`, attributes after `%`, otherwise functions. */
@@ -53,13 +53,15 @@ export function suggest(program: string, cursor: number, fields: readonly string
   // No suggestions inside comments or strings.
   const line = before.slice(before.lastIndexOf("\n") + 1);
   const isText = (line.match(/"/g)?.length ?? 0) % 2 === 1 || line.trimStart().startsWith("#");
-  const typed = isText ? "" : (/(?:%\w*|(?<![\w)\]])\.[\w.[\]@"]*|\b[a-z_]\w*)$/.exec(before)?.[0] ?? "");
-  const among = (all: readonly Suggestion[]) =>
-    all.filter(({ put }) => put.startsWith(typed) && put !== typed).slice(0, MOST);
-  const same = (put: string): Suggestion => ({ put, shown: put });
-  const from = cursor - typed.length;
-  if (typed === "") return { from, all: [] };
-  if (typed.startsWith("%")) return { from, all: among(BESIDE.map(same)) };
-  if (typed.startsWith(".")) return { from, all: among(fields.map(pathOf).map(same)) };
-  return { from, all: among(FUNCTIONS) };
+  const prefix = isText ? "" : (/(?:%\w*|(?<![\w)\]])\.[\w.[\]@"]*|\b[a-z_]\w*)$/.exec(before)?.[0] ?? "");
+  const matching = (all: readonly Suggestion[]) =>
+    all
+      .filter(({ insertText }) => insertText.startsWith(prefix) && insertText !== prefix)
+      .slice(0, MAX_SUGGESTIONS);
+  const toSuggestion = (insertText: string): Suggestion => ({ insertText, label: insertText });
+  const from = cursor - prefix.length;
+  if (prefix === "") return { from, items: [] };
+  if (prefix.startsWith("%")) return { from, items: matching(ATTRIBUTES.map(toSuggestion)) };
+  if (prefix.startsWith(".")) return { from, items: matching(fields.map(vrlPathOf).map(toSuggestion)) };
+  return { from, items: matching(FUNCTIONS) };
 }

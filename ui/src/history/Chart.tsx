@@ -24,8 +24,8 @@ const BAND_PX = 3;
 function labels(ticks: readonly number[], zone: Zone): string[] {
   const [first = 0, second = Infinity] = ticks;
   const step = second - first;
-  return ticks.map((each) => {
-    const time = absolute(each * 1000, zone);
+  return ticks.map((tick) => {
+    const time = absolute(tick * 1000, zone);
     if (step >= 86_400) return time.slice(5, 10);
     return time.slice(11, step < 60 ? 19 : 16);
   });
@@ -61,10 +61,10 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
     const root = frame.current;
     if (!root || width === 0) return;
     const style = getComputedStyle(root);
-    const ink = style.getPropertyValue("--mantine-color-dimmed");
+    const textColor = style.getPropertyValue("--mantine-color-dimmed");
     const line = style.getPropertyValue("--mantine-color-anchor");
     const grid = { stroke: style.getPropertyValue("--mantine-color-default-border"), width: 1 };
-    const axis = { stroke: ink, grid, ticks: { show: false }, font: `11px ${style.fontFamily}` };
+    const axis = { stroke: textColor, grid, ticks: { show: false }, font: `11px ${style.fontFamily}` };
     plot.current = new UPlot(
       {
         width,
@@ -72,7 +72,7 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
         legend: { show: false },
         cursor: { show: false },
         padding: [8, 0, 0, 0],
-        scales: { y: { range: (_, __, most) => [0, Math.max(most, 1) * 1.1] } },
+        scales: { y: { range: (_, __, max) => [0, Math.max(max, 1) * 1.1] } },
         axes: [
           {
             ...axis,
@@ -100,8 +100,8 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
   const [from = 0, to = 0] = [times[0], times.at(-1)];
   const pick = (event: MouseEvent<HTMLDivElement>) => {
     const left = event.clientX - event.currentTarget.getBoundingClientRect().left - AXIS_PX;
-    const share = Math.min(1, Math.max(0, left / (width - AXIS_PX)));
-    onPick(Math.round((from + share * (to - from)) * 1000));
+    const fraction = Math.min(1, Math.max(0, left / (width - AXIS_PX)));
+    onPick(Math.round((from + fraction * (to - from)) * 1000));
   };
   return (
     <figure style={{ margin: 0, minWidth: 0 }}>
@@ -116,14 +116,14 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
         style={{ height: HEIGHT_PX }}
         onClick={pick}
       >
-        <Marks events={events} from={from} to={to} width={width - AXIS_PX} />
+        <EventMarkers events={events} from={from} to={to} width={width - AXIS_PX} />
       </div>
     </figure>
   );
 }
 
 /** Event markers: a line for an instant, a band for an interval. */
-function Marks({
+function EventMarkers({
   events,
   from,
   to,
@@ -142,23 +142,23 @@ function Marks({
       key: `${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""}`,
       title: describeEvent(event),
       left,
-      lasts: xOf(event.until_ms ?? to * 1000) - left,
+      width: xOf(event.until_ms ?? to * 1000) - left,
     };
   });
-  const bands = placed.filter(({ lasts }) => lasts > BAND_PX);
+  const bands = placed.filter(({ width }) => width > BAND_PX);
   return (
     <>
       <div className={classes["shade"]}>
-        {bands.map(({ key, left, lasts }) => (
-          <span key={key} style={{ left, width: lasts }} />
+        {bands.map(({ key, left, width }) => (
+          <span key={key} style={{ left, width }} />
         ))}
       </div>
-      {placed.map(({ key, title, left, lasts }) => (
+      {placed.map(({ key, title, left, width }) => (
         <span
           key={key}
           title={title}
-          className={classes[lasts > BAND_PX ? "band" : "mark"]}
-          style={lasts > BAND_PX ? { left, width: lasts } : { left }}
+          className={classes[width > BAND_PX ? "band" : "mark"]}
+          style={width > BAND_PX ? { left, width } : { left }}
         />
       ))}
     </>

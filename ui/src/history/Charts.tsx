@@ -4,7 +4,7 @@ import type { HistoryEvent, History } from "../api/history";
 import { useNameOf } from "../app/names";
 import { historyText } from "../text/history";
 import { Chart } from "./Chart";
-import { curvesOf, knownSteps, SINKS_MAX, timesOf } from "./curves";
+import { curvesOf, intervalsWithData, SINKS_MAX, timesOf } from "./curves";
 import { ChartTable } from "./ChartTable";
 
 const text = historyText.charts;
@@ -21,24 +21,24 @@ export function Charts({
 }) {
   const nameOf = useNameOf();
   const times = useMemo(() => timesOf(history), [history]);
-  const { curves, calm } = useMemo(() => curvesOf(history, nameOf), [history, nameOf]);
+  const { curves, emptyNotes } = useMemo(() => curvesOf(history, nameOf), [history, nameOf]);
   const recent = useMemo(() => {
     const fromMs = history.from_ms;
     return events.filter((event) => (event.until_ms ?? Infinity) >= fromMs).slice(0, 100);
   }, [events, history.from_ms]);
-  if (knownSteps(history) < 2) {
+  if (intervalsWithData(history) < 2) {
     return (
       <Text size="sm" c="dimmed">
-        {text.gathering}
+        {text.noData}
       </Text>
     );
   }
   const more = Object.keys(history.sinks ?? {}).length - SINKS_MAX;
-  const silent = history.nodes.filter((node) => !node.answered).map(({ node }) => node);
+  const unresponsive = history.nodes.filter((node) => !node.answered).map(({ node }) => node);
   const captions = [
-    ...calm,
+    ...emptyNotes,
     ...(more > 0 ? [text.more(String(more))] : []),
-    ...(silent.length > 0 ? [text.silent(silent.join(", "))] : []),
+    ...(unresponsive.length > 0 ? [text.unresponsive(unresponsive.join(", "))] : []),
   ];
   return (
     <>

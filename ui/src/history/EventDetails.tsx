@@ -4,18 +4,18 @@ import type { HistoryEvent } from "../api/history";
 import { useNameOf } from "../app/names";
 import { LinkAnchor } from "../components/LinkAnchor";
 import { ServerMessage } from "../components/ServerMessage";
-import { At } from "../components/Time";
+import { Timestamp } from "../components/Time";
 import { describeEvent, historyText } from "../text/history";
 
-const text = historyText.moment;
+const text = historyText.details;
 
 /** The last changes before a point in time, and the events in progress at it. */
-export function around(events: readonly HistoryEvent[], atMs: number) {
+export function contextAt(events: readonly HistoryEvent[], atMs: number) {
   const activeEvents = events.filter((event) => event.at_ms <= atMs && (event.until_ms ?? Infinity) >= atMs);
   const changed = events.find(
     (event) => event.at_ms <= atMs && event.kind === "workflow_published" && (event.version ?? 0) > 1,
   );
-  return { lasted: activeEvents.filter((event) => event.until_ms !== event.at_ms), changed };
+  return { ongoing: activeEvents.filter((event) => event.until_ms !== event.at_ms), changed };
 }
 
 /** Links from a point in time to the preceding change, logs and messages. */
@@ -31,7 +31,7 @@ export function EventDetails({
   onClose: () => void;
 }) {
   const nameOf = useNameOf();
-  const { lasted, changed } = around(events, atMs);
+  const { ongoing, changed } = contextAt(events, atMs);
   const version = changed?.version ?? 0;
   // On pages that cover all workflows, link to the messages of the event's workflow.
   const workflowId = workflow ?? events.find((event) => event.at_ms === atMs && event.workflow)?.workflow;
@@ -51,12 +51,12 @@ export function EventDetails({
     >
       <Group justify="space-between" wrap="nowrap" align="flex-start">
         <Text fw={600} size="sm">
-          <At ms={atMs} />
+          <Timestamp ms={atMs} />
         </Text>
         <CloseButton onClick={onClose} aria-label={text.close} />
       </Group>
       <Stack gap={4}>
-        {lasted.map((event) => (
+        {ongoing.map((event) => (
           <Text key={`${event.at_ms} ${event.kind} ${event.part ?? ""}`} size="sm">
             <ServerMessage>{describeEvent(event, nameOf)}</ServerMessage>
           </Text>

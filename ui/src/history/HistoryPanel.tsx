@@ -17,18 +17,18 @@ const Charts = lazy(() => import("./Charts").then((module) => ({ default: module
 const CHARTS_HEIGHT = 140;
 
 /** The selected time range and instant, stored in the current page's URL. */
-export function useHistorySearch(standard: Range) {
+export function useHistorySearch(defaultRange: Range) {
   const search: HistorySearch = useSearch({ strict: false });
   const navigate = useNavigate();
-  const go = (change: HistorySearch) => {
+  const updateSearch = (change: HistorySearch) => {
     const next = (before: HistorySearch) => ({ ...before, ...change });
     void navigate({ to: ".", search: next as never, replace: true, resetScroll: false });
   };
   return {
-    range: search.range ?? standard,
+    range: search.range ?? defaultRange,
     atMs: search.at,
-    setRange: (range: Range) => go({ range }),
-    pick: (timeMs: number | undefined) => go({ at: timeMs } as HistorySearch),
+    setRange: (range: Range) => updateSearch({ range }),
+    selectTime: (timeMs: number | undefined) => updateSearch({ at: timeMs } as HistorySearch),
   };
 }
 
@@ -46,21 +46,23 @@ export function RangeSelect({ range, onChange }: { range: Range; onChange: (rang
 }
 
 interface Props {
-  readonly whose: HistoryScope;
-  readonly standard?: Range;
+  readonly scope: HistoryScope;
+  readonly defaultRange?: Range;
   /** The section is below the fold, so charts load when it scrolls into view. */
-  readonly isBelow?: boolean;
+  readonly isBelowFold?: boolean;
 }
 
 /** Metrics charts with the events from the same period, for diagnosing incidents. */
-export function HistoryPanel({ whose, standard = "1h", isBelow = false }: Props) {
-  const { range, atMs, setRange, pick } = useHistorySearch(standard);
-  const history = useQuery(historyQuery(whose, range));
-  const timeline = useQuery(timelineQuery(whose.workflow, range));
-  const part = whose.source ?? whose.sink;
+export function HistoryPanel({ scope, defaultRange = "1h", isBelowFold = false }: Props) {
+  const { range, atMs, setRange, selectTime } = useHistorySearch(defaultRange);
+  const history = useQuery(historyQuery(scope, range));
+  const timeline = useQuery(timelineQuery(scope.workflow, range));
+  const part = scope.source ?? scope.sink;
   const all = timeline.data?.data ?? [];
-  const isOfNode = (node: string | undefined) => whose.node === undefined || node === whose.node;
-  const events = all.filter((event) => isOfNode(event.node) && (part === undefined || event.part === part));
+  const matchesNode = (node: string | undefined) => scope.node === undefined || node === scope.node;
+  const events = all.filter(
+    (event) => matchesNode(event.node) && (part === undefined || event.part === part),
+  );
   return (
     <Stack component="section" gap="xs" mb="lg" aria-label={text.title}>
       <Group justify="space-between">
@@ -68,19 +70,24 @@ export function HistoryPanel({ whose, standard = "1h", isBelow = false }: Props)
         <RangeSelect range={range} onChange={setRange} />
       </Group>
       <Loaded query={history}>
-        {(found) => (
-          <InView height={CHARTS_HEIGHT} isWanted={!isBelow}>
+        {(data) => (
+          <InView height={CHARTS_HEIGHT} eager={!isBelowFold}>
             <Suspense fallback={<Text size="sm">&nbsp;</Text>}>
-              <Charts history={trimLeadingGap(found)} events={events} onPick={pick} />
+              <Charts history={trimLeadingGap(data)} events={events} onPick={selectTime} />
             </Suspense>
           </InView>
         )}
       </Loaded>
       {atMs !== undefined && (
-        <EventDetails atMs={atMs} workflow={whose.workflow} events={all} onClose={() => pick(undefined)} />
+        <EventDetails
+          atMs={atMs}
+          workflow={scope.workflow}
+          events={all}
+          onClose={() => selectTime(undefined)}
+        />
       )}
       <Loaded query={timeline}>
-        {({ nodes }) => <Timeline events={events} nodes={nodes} onPick={pick} />}
+        {({ nodes }) => <Timeline events={events} nodes={nodes} onPick={selectTime} />}
       </Loaded>
     </Stack>
   );

@@ -3,18 +3,18 @@ import classes from "./history.module.css";
 
 /** A decorative sparkline. The adjacent number shows the current value. */
 export const Sparkline = memo(function Sparkline({ values }: { values: readonly (number | null)[] }) {
-  const most = Math.max(1, ...values.map((value) => value ?? 0));
+  const max = Math.max(1, ...values.map((value) => value ?? 0));
   const step = 100 / Math.max(1, values.length - 1);
   let path = "";
-  let isDrawn = false;
+  let isPenDown = false;
   for (const [index, value] of values.entries()) {
     if (value === null) {
-      isDrawn = false;
+      isPenDown = false;
       continue;
     }
-    const y = 30 - (28 * value) / most;
-    path += `${isDrawn ? "L" : "M"}${(index * step).toFixed(1)} ${y.toFixed(1)}`;
-    isDrawn = true;
+    const y = 30 - (28 * value) / max;
+    path += `${isPenDown ? "L" : "M"}${(index * step).toFixed(1)} ${y.toFixed(1)}`;
+    isPenDown = true;
   }
   return (
     <svg viewBox="0 0 100 32" preserveAspectRatio="none" className={classes["spark"]} aria-hidden>

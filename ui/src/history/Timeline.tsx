@@ -1,7 +1,7 @@
 import { Button, Text, UnstyledButton } from "@mantine/core";
 import { useState } from "react";
 import type { HistoryEvent, TimelineResponse } from "../api/history";
-import { useByNow, useZone } from "../app/clock";
+import { useNowSelector, useZone } from "../app/clock";
 import { useNameOf, type NameOf } from "../app/names";
 import { count } from "../format/numbers";
 import { absolute } from "../format/time";
@@ -13,7 +13,7 @@ import classes from "./history.module.css";
 const text = historyText;
 
 /** Number of events shown initially. */
-const SHOWN = 12;
+const MAX_SHOWN = 12;
 
 /** Events, newest first. Each timestamp opens the details for that time. */
 export function Timeline({
@@ -25,25 +25,25 @@ export function Timeline({
   nodes: TimelineResponse["nodes"];
   onPick: (ms: number) => void;
 }) {
-  const [isWhole, setWhole] = useState(false);
+  const [showAll, setShowAll] = useState(false);
   const zone = useZone((state) => state.zone);
   const nameOf = useNameOf();
-  const shown = isWhole ? events : events.slice(0, SHOWN);
-  const left = events.length - shown.length;
-  const today = useByNow((now) => absolute(now, zone).slice(0, 10));
-  const brief = (ms: number) => {
+  const shown = showAll ? events : events.slice(0, MAX_SHOWN);
+  const hidden = events.length - shown.length;
+  const today = useNowSelector((now) => absolute(now, zone).slice(0, 10));
+  const shortTime = (ms: number) => {
     const time = absolute(ms, zone);
     return time.startsWith(today) ? time.slice(11, 19) : time.slice(5, 16);
   };
-  const silent = nodes.filter(({ answered }) => !answered).map(({ node }) => node);
+  const unresponsive = nodes.filter(({ answered }) => !answered).map(({ node }) => node);
   return (
     <>
       {events.length === 0 && <Text c="dimmed">{text.none}</Text>}
       <ol className={classes["events"]} aria-label={text.title} data-testid="timeline">
         {shown.map((event) => {
           const time = absolute(event.at_ms, zone);
-          const look = EVENT_STYLES[event.kind];
-          const end = describeEnd(event, brief);
+          const style = EVENT_STYLES[event.kind];
+          const end = describeEnd(event, shortTime);
           return (
             <li
               key={`${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""} ${event.node ?? ""}`}
@@ -54,16 +54,16 @@ export function Timeline({
                 fz="sm"
                 c="dimmed"
                 title={time}
-                aria-label={text.lookAt(time)}
+                aria-label={text.inspect(time)}
                 onClick={() => onPick(event.at_ms)}
               >
-                {brief(event.at_ms)}
+                {shortTime(event.at_ms)}
               </UnstyledButton>
-              <span aria-hidden style={{ color: `var(--mantine-color-${look.color}-text)` }}>
-                {look.shape}
+              <span aria-hidden style={{ color: `var(--mantine-color-${style.color}-text)` }}>
+                {style.shape}
               </span>
               <span>
-                <EventText event={event} nameOf={nameOf} /> <Changed event={event} />
+                <EventText event={event} nameOf={nameOf} /> <DiffLink event={event} />
                 {end && (
                   <span className={classes["over"]} data-over>
                     <span aria-hidden>✓</span> {end}
@@ -74,14 +74,14 @@ export function Timeline({
           );
         })}
       </ol>
-      {silent.length > 0 && (
+      {unresponsive.length > 0 && (
         <Text size="sm" c="dimmed">
-          {text.silent(silent.join(", "))}
+          {text.unresponsive(unresponsive.join(", "))}
         </Text>
       )}
-      {left > 0 && (
-        <Button variant="subtle" size="xs" style={{ alignSelf: "start" }} onClick={() => setWhole(true)}>
-          {text.more(count(left))}
+      {hidden > 0 && (
+        <Button variant="subtle" size="xs" style={{ alignSelf: "start" }} onClick={() => setShowAll(true)}>
+          {text.more(count(hidden))}
         </Button>
       )}
     </>
@@ -90,10 +90,10 @@ export function Timeline({
 
 /** An event's description. Ongoing events show their duration so far. */
 function EventText({ event, nameOf }: { event: HistoryEvent; nameOf: NameOf }) {
-  return <ServerMessage>{useByNow((now) => describeEvent(event, nameOf, now))}</ServerMessage>;
+  return <ServerMessage>{useNowSelector((now) => describeEvent(event, nameOf, now))}</ServerMessage>;
 }
 
-function Changed({ event: { kind, workflow, version } }: { event: HistoryEvent }) {
+function DiffLink({ event: { kind, workflow, version } }: { event: HistoryEvent }) {
   if (kind !== "workflow_published" || !workflow || version == null || version < 2) return null;
   return (
     <LinkAnchor

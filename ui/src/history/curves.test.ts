@@ -37,8 +37,8 @@ test("trims most of the range before the first data point", () => {
 });
 
 test("an all-zero series gets a note instead of a chart", () => {
-  const { curves, calm } = curvesOf(history, (_, id) => id);
+  const { curves, emptyNotes } = curvesOf(history, (_, id) => id);
   expect(curves.map(({ key }) => key)).toEqual(["in", "out pg", "waiting", "lag", "latency", "dead"]);
-  expect(calm).toEqual(["No errors."]);
+  expect(emptyNotes).toEqual(["No errors."]);
   expect(curves[4]?.values[0]).toBe(1.5);
 });

@@ -48,28 +48,29 @@ export function trimLeadingGap(history: History): History {
 }
 
 /** The number of intervals with data. */
-export const knownSteps = (history: History) => history.whole.taken.filter((value) => value !== null).length;
+export const intervalsWithData = (history: History) =>
+  history.whole.taken.filter((value) => value !== null).length;
 
 /** Converts counts to messages per second. The last interval may be incomplete. */
 export function rates(history: History, counts: Series["taken"]): (number | null)[] {
   const { from_ms: fromMs, step_ms: stepMs, until_ms: untilMs } = history;
   return counts.map((count, index) => {
-    const passedMs = Math.min(stepMs, untilMs - (fromMs + index * stepMs));
+    const elapsedMs = Math.min(stepMs, untilMs - (fromMs + index * stepMs));
     // An interval that has only just started has no meaningful rate.
-    return count == null || passedMs < stepMs / 2 ? null : (count * 1000) / passedMs;
+    return count == null || elapsedMs < stepMs / 2 ? null : (count * 1000) / elapsedMs;
   });
 }
 
-const some = (values: Series["taken"]) => values.some((value) => value);
+const hasNonZero = (values: Series["taken"]) => values.some((value) => value);
 
 /** The series that have data, and notes for those that are all zero. */
 export function curvesOf(
   history: History,
   nameOf: (kind: string, id: string) => string,
-): { curves: Curve[]; calm: string[] } {
+): { curves: Curve[]; emptyNotes: string[] } {
   const { whole, sinks = {} } = history;
   const withNulls = (values: Series["taken"]) => values.map((value) => value ?? null);
-  const outs = Object.entries(sinks).slice(0, SINKS_MAX);
+  const chartedSinks = Object.entries(sinks).slice(0, SINKS_MAX);
   const out = (id: string, label: string, series: Series): Curve => ({
     key: `out ${id}`,
     label,
@@ -78,10 +79,10 @@ export function curvesOf(
   });
   const curves: Curve[] = [
     { key: "in", label: text.in, unit: "rate", values: rates(history, whole.taken) },
-    ...(outs.length === 0
+    ...(chartedSinks.length === 0
       ? [out("", text.outAll, whole)]
-      : outs.map(([id, series]) => out(id, text.out(nameOf("sink", id)), series))),
-    { key: "waiting", label: text.waiting, unit: "count", values: withNulls(whole.waiting) },
+      : chartedSinks.map(([id, series]) => out(id, text.out(nameOf("sink", id)), series))),
+    { key: "waiting", label: text.backlog, unit: "count", values: withNulls(whole.waiting) },
     { key: "lag", label: text.lag, unit: "span", values: withNulls(whole.lag_ms) },
     {
       key: "latency",
@@ -90,15 +91,15 @@ export function curvesOf(
       values: withNulls(whole.latency_us).map((value) => (value === null ? null : value / 1000)),
     },
   ];
-  const calm: string[] = [];
+  const emptyNotes: string[] = [];
   for (const [key, label, none, values] of [
     ["errors", text.errors, text.noErrors, whole.errors],
-    ["dead", text.dead, text.noDead, whole.dead_letters],
+    ["dead", text.deadLetters, text.noDeadLetters, whole.dead_letters],
   ] as const) {
-    if (some(values)) curves.push({ key, label, unit: "count", values: withNulls(values) });
-    else calm.push(none);
+    if (hasNonZero(values)) curves.push({ key, label, unit: "count", values: withNulls(values) });
+    else emptyNotes.push(none);
   }
   if (whole.free_bytes)
     curves.push({ key: "free", label: text.free, unit: "bytes", values: withNulls(whole.free_bytes) });
-  return { curves, calm };
+  return { curves, emptyNotes };
 }

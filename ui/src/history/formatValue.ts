@@ -3,7 +3,7 @@ import { unitText } from "../text/units";
 import type { Unit } from "./curves";
 
 /** Formats milliseconds compactly for an axis. */
-function brief(ms: number): string {
+function formatMs(ms: number): string {
   if (ms === 0) return "0";
   if (ms < 1_000) return unitText.ms(ms.toFixed(ms < 10 ? 1 : 0));
   if (ms < 120_000) return unitText.s(Math.round(ms / 1000));
@@ -14,7 +14,7 @@ function brief(ms: number): string {
 /** Formats a value for a chart axis or table. */
 export function formatValue(value: number | null | undefined, unit: Unit): string {
   if (value == null) return "–";
-  if (unit === "span") return brief(value);
+  if (unit === "span") return formatMs(value);
   if (unit === "bytes") return bytes(Math.round(value));
   return Number.isInteger(value) || value >= 10 ? count(Math.round(value)) : value.toFixed(1);
 }

@@ -5,13 +5,13 @@ import { HEALTH_LABELS } from "./summary";
 
 /** A status badge with color, shape and text. */
 export const HealthBadge = memo(function HealthBadge({ health }: { health: Health }) {
-  const look = HEALTH_STYLES[health];
+  const style = HEALTH_STYLES[health];
   return (
     <Badge
-      color={look.color}
+      color={style.color}
       data-standing={health}
-      variant={look.filled ? "filled" : "outline"}
-      leftSection={<span aria-hidden>{look.shape}</span>}
+      variant={style.filled ? "filled" : "outline"}
+      leftSection={<span aria-hidden>{style.shape}</span>}
       tt="none"
       style={{ flexShrink: 0 }}
     >

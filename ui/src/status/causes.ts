@@ -12,7 +12,7 @@ export interface BlockingError {
   /** The time of the first failure since the last success. */
   readonly sinceMs?: number;
   readonly latestMs?: number;
-  readonly times?: number;
+  readonly failures?: number;
 }
 
 interface ComponentStatus {
@@ -23,7 +23,7 @@ interface ComponentStatus {
   readonly failures?: number;
 }
 
-function of(kind: BlockingError["at"], componentStatus: ComponentStatus): BlockingError {
+function toBlockingError(kind: BlockingError["at"], componentStatus: ComponentStatus): BlockingError {
   const { id, blocked, blocked_since_ms: since, blocked_latest_ms: latest, failures } = componentStatus;
   return {
     at: kind,
@@ -31,7 +31,7 @@ function of(kind: BlockingError["at"], componentStatus: ComponentStatus): Blocki
     reason: blocked ?? "",
     ...(since ? { sinceMs: since } : {}),
     ...(latest ? { latestMs: latest } : {}),
-    ...(failures ? { times: failures } : {}),
+    ...(failures ? { failures } : {}),
   };
 }
 
@@ -43,9 +43,9 @@ export function causes(status: Status): BlockingError[] {
     const code = status.epoch == null ? "HMD-0011" : "HMD-0010";
     return [{ at: "workflow", id, reason: status.reason ?? "", code, latestMs: status.at_ms }];
   }
-  const found = blockedSinks(status).map((sink) => of("sink", sink));
-  if (source?.blocked != null) found.unshift(of("source", source));
-  if (found.length === 0 && status.reason != null && state === "running")
-    found.push({ at: "workflow", id, reason: status.reason });
-  return found;
+  const errors = blockedSinks(status).map((sink) => toBlockingError("sink", sink));
+  if (source?.blocked != null) errors.unshift(toBlockingError("source", source));
+  if (errors.length === 0 && status.reason != null && state === "running")
+    errors.push({ at: "workflow", id, reason: status.reason });
+  return errors;
 }

@@ -29,10 +29,10 @@ test("an unreachable sink is reported per workflow, most urgent first", () => {
 test("a stale status is unknown, and a stopped workflow is not a problem", () => {
   const old = status("old", outage, { at_ms: now - 60_000 });
   const stopped = status("stopped", outage, { state: "stopped" });
-  const standings = usageById("sinks", [stopped, old], now)
+  const healths = usageById("sinks", [stopped, old], now)
     .get("lake")
     ?.map((use) => use.health);
-  expect(standings).toEqual(["unknown", "stopped"]);
+  expect(healths).toEqual(["unknown", "stopped"]);
 });
 
 test("sources report their own errors", () => {

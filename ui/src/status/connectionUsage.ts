@@ -17,19 +17,25 @@ type EndpointStatus = NonNullable<Status["source"]> | Status["sinks"][number];
 /** The status of one source or sink of a workflow. */
 export function usageOf(
   { workflow, state, at_ms: atMs }: Status,
-  end: EndpointStatus,
+  connection: EndpointStatus,
   nowMs: number,
 ): ConnectionUsage {
-  const waiting = "backlog" in end ? { waiting: end.backlog } : {};
+  const waiting = "backlog" in connection ? { waiting: connection.backlog } : {};
   if (state === "stopped" || state === "completed") return { workflow, health: state, ...waiting };
   if (state === "unknown" || nowMs - atMs > STALE_MS) return { workflow, health: "unknown", ...waiting };
-  if ("paused" in end && end.paused) return { workflow, health: "waiting", ...waiting };
+  if ("paused" in connection && connection.paused) return { workflow, health: "waiting", ...waiting };
   // A failed workflow is not running, but this source or sink is the cause only if it reports an error.
-  if (end.blocked == null)
+  if (connection.blocked == null)
     return { workflow, health: state === "failed" ? "stopped" : "running", ...waiting };
-  const sinceMs = end.blocked_since_ms;
+  const sinceMs = connection.blocked_since_ms;
   const since = sinceMs ? { sinceMs } : {};
-  return { workflow, health: failureHealth(sinceMs, nowMs), reason: end.blocked, ...since, ...waiting };
+  return {
+    workflow,
+    health: failureHealth(sinceMs, nowMs),
+    reason: connection.blocked,
+    ...since,
+    ...waiting,
+  };
 }
 
 /** The statuses of all sources or sinks in their workflows, by ID, most urgent first. */
@@ -40,15 +46,15 @@ export function usageById(
 ): ReadonlyMap<string, readonly ConnectionUsage[]> {
   const all = new Map<string, ConnectionUsage[]>();
   for (const status of statuses) {
-    const ends = side === "sinks" ? status.sinks : status.source ? [status.source] : [];
-    for (const end of ends) {
-      const use = usageOf(status, end, nowMs);
-      const existing = all.get(end.id);
-      if (existing) existing.push(use);
-      else all.set(end.id, [use]);
+    const connections = side === "sinks" ? status.sinks : status.source ? [status.source] : [];
+    for (const connection of connections) {
+      const usage = usageOf(status, connection, nowMs);
+      const existing = all.get(connection.id);
+      if (existing) existing.push(usage);
+      else all.set(connection.id, [usage]);
     }
   }
-  for (const uses of all.values())
-    uses.sort((a, b) => HEALTH_STYLES[b.health].urgency - HEALTH_STYLES[a.health].urgency);
+  for (const usages of all.values())
+    usages.sort((a, b) => HEALTH_STYLES[b.health].urgency - HEALTH_STYLES[a.health].urgency);
   return all;
 }

@@ -5,8 +5,8 @@ import { summarize } from "./summary";
 
 const now = 1_800_000_000_000;
 
-function status(over: Partial<Status> = {}): Status {
-  return { workflow: "orders", state: "running", sinks: [sink("a", 0)], at_ms: now, ...over };
+function status(overrides: Partial<Status> = {}): Status {
+  return { workflow: "orders", state: "running", sinks: [sink("a", 0)], at_ms: now, ...overrides };
 }
 
 function sink(
@@ -31,66 +31,66 @@ function sink(
   };
 }
 
-const source = (over: Partial<NonNullable<Status["source"]>> = {}) => ({
+const source = (overrides: Partial<NonNullable<Status["source"]>> = {}) => ({
   id: "hook",
   type: "webhook",
-  ...over,
+  ...overrides,
 });
-const seen = (over: Partial<Status> = {}) => ({ active: true, status: status(over), nowMs: now });
-const summaryOf = (over: Partial<Status> = {}) => {
-  const { word, detail } = summarize(seen(over));
-  return `${word}: ${detail}`;
+const input = (overrides: Partial<Status> = {}) => ({ active: true, status: status(overrides), nowMs: now });
+const summaryOf = (overrides: Partial<Status> = {}) => {
+  const { label, detail } = summarize(input(overrides));
+  return `${label}: ${detail}`;
 };
 
 describe("workflow status summary", () => {
   test("a failing sink is named with the duration, the backlog and that nothing is lost", () => {
     expect(summaryOf({ sinks: [sink("orders_pg", 8204, "the server refuses connections")] })).toBe(
-      "Stalled: sink orders_pg failing for 4 min 0 s: the server refuses connections; 8,204 messages waiting, none lost",
+      "Stalled: sink orders_pg failing for 4 min 0 s: the server refuses connections; 8,204 messages pending, no data lost",
     );
   });
 
   test("uses a sink's display name", () => {
-    const named = { ...seen({ sinks: [sink("orders_pg", 1, "away")] }), nameOf: () => "Big orders" };
-    expect(summarize(named).detail).toMatch(/^sink “Big orders” failing for 4 min 0 s: away/);
+    const named = { ...input({ sinks: [sink("orders_pg", 1, "unreachable")] }), nameOf: () => "Big orders" };
+    expect(summarize(named).detail).toMatch(/^sink “Big orders” failing for 4 min 0 s: unreachable/);
   });
 
   test("one failing sink among several is retrying, not stalled", () => {
-    expect(healthOf(seen({ sinks: [sink("a", 0), sink("b", 3, "away")] }))).toBe("retrying");
+    expect(healthOf(input({ sinks: [sink("a", 0), sink("b", 3, "unreachable")] }))).toBe("retrying");
   });
 
   test("a new failure is retrying before it is stalled", () => {
-    expect(healthOf(seen({ sinks: [sink("a", 3, "away", now - 1_000)] }))).toBe("retrying");
+    expect(healthOf(input({ sinks: [sink("a", 3, "unreachable", now - 1_000)] }))).toBe("retrying");
   });
 
   test("a silent node is never shown as running (D6)", () => {
-    expect(healthOf(seen({ at_ms: now - 11_000 }))).toBe("unknown");
+    expect(healthOf(input({ at_ms: now - 11_000 }))).toBe("unknown");
   });
 
   test("a workflow with a failing source is never shown as running (D6)", () => {
     const unreachableSource = source({ blocked: "connection refused", blocked_since_ms: now - 60_000 });
     expect(summaryOf({ source: unreachableSource, reason: "source: connection refused" })).toBe(
-      "Stalled: source hook failing for 1 min 0 s: connection refused; nothing waiting",
+      "Stalled: source hook failing for 1 min 0 s: connection refused; no backlog",
     );
   });
 
   test("a full disk means waiting, not failed (I8)", () => {
     expect(summaryOf({ reason: "the source is paused: the log is full", sinks: [sink("a", 7)] })).toBe(
-      "Waiting: the source is paused: the log is full; 7 messages waiting, none lost",
+      "Waiting: the source is paused: the log is full; 7 messages pending, no data lost",
     );
   });
 
   test("distinguishes idle, failed and stopped", () => {
     expect(summaryOf({ source: source({ newest_ms: now - 720_000 }) })).toBe(
-      "Idle: no input for 12 min; nothing waiting",
+      "Idle: no input for 12 min; no backlog",
     );
-    expect(summaryOf({ state: "failed", reason: "bad" })).toBe("Failed: bad; nothing waiting");
+    expect(summaryOf({ state: "failed", reason: "bad" })).toBe("Failed: bad; no backlog");
     const stopped = {
       active: false,
       status: status({ state: "stopped", sinks: [sink("a", 18)] }),
       nowMs: now,
     };
     expect(summarize(stopped)).toMatchObject({
-      word: "Stopped",
+      label: "Stopped",
       detail: "not ingesting; 18 messages buffered for the next start",
     });
   });
@@ -102,31 +102,38 @@ describe("workflow status summary", () => {
   });
 
   test("dead letters are reported even without a backlog (D1)", () => {
-    expect(summaryOf({ dead_letters: 0 })).toBe("Running: nothing waiting, none lost");
-    expect(summaryOf({ dead_letters: 3 })).toBe(
-      "Running: nothing waiting, but 3 dead letters are undelivered",
-    );
+    expect(summaryOf({ dead_letters: 0 })).toBe("Running: no backlog, no data lost");
+    expect(summaryOf({ dead_letters: 3 })).toBe("Running: no backlog, but 3 dead letters are undelivered");
     expect(summaryOf({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
-      "Idle: no input for 12 min; nothing waiting, but 1 dead letter is undelivered",
+      "Idle: no input for 12 min; no backlog, but 1 dead letter is undelivered",
     );
   });
 });
 
 test("a paused sink is named with its backlog", () => {
   const paused = { ...sink("pg", 7), paused: true };
-  const seen = { active: true, status: status({ sinks: [paused] }), nowMs: now, nameOf: () => "Orders DB" };
-  expect(summarize(seen)).toMatchObject({
+  const input = { active: true, status: status({ sinks: [paused] }), nowMs: now, nameOf: () => "Orders DB" };
+  expect(summarize(input)).toMatchObject({
     health: "waiting",
-    detail: "Orders DB is paused by a user; 7 messages waiting, none lost",
+    detail: "Orders DB is paused by a user; 7 messages pending, no data lost",
   });
 });
 
 describe("blocking errors", () => {
   test("lists each error with its reason, start time and count, source first", () => {
-    const found = causes(status({ source: source({ blocked: "gone" }), sinks: [sink("a", 1, "away")] }));
-    expect(found).toEqual([
+    const actual = causes(
+      status({ source: source({ blocked: "gone" }), sinks: [sink("a", 1, "unreachable")] }),
+    );
+    expect(actual).toEqual([
       { at: "source", id: "hook", reason: "gone" },
-      { at: "sink", id: "a", reason: "away", sinceMs: now - 240_000, latestMs: now - 2_000, times: 52 },
+      {
+        at: "sink",
+        id: "a",
+        reason: "unreachable",
+        sinceMs: now - 240_000,
+        latestMs: now - 2_000,
+        failures: 52,
+      },
     ]);
   });
 

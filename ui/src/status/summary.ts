@@ -1,4 +1,4 @@
-import { ago, span } from "../format/time";
+import { ago, formatDuration } from "../format/time";
 import { summaryText as text } from "../text/summary";
 import { causes } from "./causes";
 import { healthOf, waitingMessages, type HealthInput, type Health, type Status } from "./states";
@@ -7,26 +7,26 @@ import { healthOf, waitingMessages, type HealthInput, type Health, type Status }
 export interface StatusSummary {
   readonly health: Health;
   /** The status label. */
-  readonly word: string;
+  readonly label: string;
   /** The cause, the backlog, and what is known to be safe. */
   readonly detail: string;
 }
 
-export const HEALTH_LABELS: Readonly<Record<Health, string>> = text.word;
+export const HEALTH_LABELS: Readonly<Record<Health, string>> = text.labels;
 
 /**
  * Builds the summary from the reported source head, log end and sink cursors. Nothing is inferred from a
  * later step.
  */
-export function summarize(seen: HealthInput): StatusSummary {
-  const kind = healthOf(seen);
-  return { health: kind, word: HEALTH_LABELS[kind], detail: detail(kind, seen) };
+export function summarize(input: HealthInput): StatusSummary {
+  const kind = healthOf(input);
+  return { health: kind, label: HEALTH_LABELS[kind], detail: detail(kind, input) };
 }
 
 /** Describes the backlog. Empty if no sink has reported its cursor. */
 function describeBacklog(status: Status | null | undefined): string[] {
   const waiting = status ? waitingMessages(status) : undefined;
-  return waiting === undefined ? [] : [text.waiting(waiting)];
+  return waiting === undefined ? [] : [text.backlog(waiting)];
 }
 
 /** Describes the failing source or sink, the duration and the error. */
@@ -34,10 +34,10 @@ function describeFailure(status: Status, { nowMs, nameOf }: HealthInput): string
   const [first, ...others] = causes(status);
   if (!first) return status.reason ?? undefined;
   if (first.at === "workflow") return first.reason;
-  const duration = first.sinceMs === undefined ? undefined : span(nowMs - first.sinceMs);
+  const duration = first.sinceMs === undefined ? undefined : formatDuration(nowMs - first.sinceMs);
   const name = nameOf?.(first.at, first.id) ?? first.id;
-  const displayName = name === first.id ? name : text.named(name);
-  return text.trouble(first.at, displayName, others.length, duration, first.reason);
+  const displayName = name === first.id ? name : text.quoted(name);
+  return text.failure(first.at, displayName, others.length, duration, first.reason);
 }
 
 /** Describes the paused sinks. */
@@ -49,40 +49,40 @@ function describePaused({ status, nameOf }: HealthInput): string {
 /** Appends the dead letter count, which a healthy status must not hide. */
 function withDeadLetters(summary: string, status: Status | null | undefined): string {
   const dead = status?.dead_letters ?? 0;
-  return dead === 0 ? summary : text.butDead(summary, dead);
+  return dead === 0 ? summary : text.withDeadLetters(summary, dead);
 }
 
-function detail(kind: Health, seen: HealthInput): string {
-  const { status, nowMs, active } = seen;
+function detail(kind: Health, input: HealthInput): string {
+  const { status, nowMs, active } = input;
   const sentence = (...parts: string[]) => [...parts, ...describeBacklog(status)].join("; ");
   switch (kind) {
     case "failed":
       return sentence(status?.reason ?? text.noReason);
     case "stalled":
     case "retrying":
-      return sentence((status && describeFailure(status, seen)) ?? text.askedAgain);
+      return sentence((status && describeFailure(status, input)) ?? text.reconnecting);
     case "idle": {
       const newest = status?.source?.newest_ms;
       return withDeadLetters(
-        newest == null ? sentence() : sentence(text.noInput(span(nowMs - newest))),
+        newest == null ? sentence() : sentence(text.noInput(formatDuration(nowMs - newest))),
         status,
       );
     }
     case "running": {
       const waiting = status ? waitingMessages(status) : undefined;
       if (waiting === undefined) return "";
-      if (waiting > 0) return withDeadLetters(text.onTheWay(waiting), status);
-      return status?.dead_letters ? withDeadLetters(text.waiting(0), status) : text.allDelivered;
+      if (waiting > 0) return withDeadLetters(text.inFlight(waiting), status);
+      return status?.dead_letters ? withDeadLetters(text.backlog(0), status) : text.allDelivered;
     }
     case "unknown":
-      return status ? text.lastHeard(ago(status.at_ms, nowMs)) : text.neverHeard;
+      return status ? text.lastReported(ago(status.at_ms, nowMs)) : text.neverReported;
     case "waiting":
-      if (status?.state === "running") return sentence(status.reason ?? describePaused(seen));
-      return status?.reason ?? (active ? text.noNode : "");
+      if (status?.state === "running") return sentence(status.reason ?? describePaused(input));
+      return status?.reason ?? (active ? text.unassigned : "");
     case "starting":
-      return status?.state === "draining" ? sentence(text.draining) : text.asked;
+      return status?.state === "draining" ? sentence(text.draining) : text.connecting;
     case "completed":
-      return withDeadLetters(text.ended, status);
+      return withDeadLetters(text.sourceEnded, status);
     case "stopped":
       return status ? withDeadLetters(text.stopped(waitingMessages(status) ?? 0), status) : text.neverRun;
     case "blocked":

@@ -3,13 +3,13 @@ export const noteText = {
   title: "Notes",
   add: "Add note",
   /** Labels a note with its first line. */
-  bar: (text: string) => (text === "" ? "Empty note" : `Note: ${text}`),
-  keys: "Arrow keys move the note, Shift+arrow keys resize it, and Delete removes it.",
+  label: (text: string) => (text === "" ? "Empty note" : `Note: ${text}`),
+  keyboardHint: "Arrow keys move the note, Shift+arrow keys resize it, and Delete removes it.",
   text: "Note text",
-  hint: "Write a note",
+  placeholder: "Write a note",
   remove: "Remove note",
-  wider: "Note width",
-  colours: { yellow: "Yellow", blue: "Blue", green: "Green", pink: "Pink", gray: "Gray" },
+  resize: "Note width",
+  colors: { yellow: "Yellow", blue: "Blue", green: "Green", pink: "Pink", gray: "Gray" },
   copied: "Note copied",
   pasted: "Note pasted",
 } as const;

@@ -3,49 +3,49 @@ import { grouped } from "../format/numbers";
 /** Strings for the cluster page. */
 export const cluster = {
   title: "Cluster",
-  pastOf: "History for",
-  pastOfAll: "All nodes",
-  silent: (age: string) => `The node is not responding. This data is ${age} old. Retrying…`,
-  survives: (n: number, voters: number) =>
+  historyFor: "History for",
+  allNodes: "All nodes",
+  unresponsive: (age: string) => `The node is not responding. This data is ${age} old. Retrying…`,
+  faultTolerance: (n: number, voters: number) =>
     n === 0
       ? `No fault tolerance: if another of the ${grouped(voters)} voters fails, the cluster is read-only until it recovers.`
       : `Tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"} among ${grouped(voters)} voters.`,
   quorumLost: (reachable: number, voters: number) =>
     `Quorum lost: this node reaches ${grouped(reachable)} of ${grouped(voters)} voters, but needs ${grouped(Math.floor(voters / 2) + 1)}. Start the missing voters or restore network connectivity.`,
-  single: "No fault tolerance: there is only one voter, and no changes are possible while it is down.",
-  noQuorum: "The metadata store is an external database, so fault tolerance depends on that database.",
+  singleVoter: "No fault tolerance: there is only one voter, and no changes are possible while it is down.",
+  externalStore: "The metadata store is an external database, so fault tolerance depends on that database.",
   readOnly: "The cluster is read-only",
   readOnlyHint:
     "Too few voters are reachable. This data may be stale. Workflows keep running until their leases expire.",
   leader: (name: string | null | undefined) => (name == null ? "No known leader." : `Leader: ${name}.`),
   term: (term: number) => `Term ${grouped(term)}.`,
-  askedOf: (node: string) => `As reported by ${node}.`,
+  reportedBy: (node: string) => `As reported by ${node}.`,
   nodes: "Nodes",
   name: "Node",
-  here: "this node",
+  thisNode: "this node",
   role: "Role",
   voter: "voter",
-  noVoter: "non-voter",
-  heard: "Last contact",
+  nonVoter: "non-voter",
+  lastContact: "Last contact",
   address: "Address",
   version: "Version",
   disk: "Disk",
-  room: (free: string, total: string) => `${free} free of ${total}`,
-  tight: "nearly full",
+  freeSpace: (free: string, total: string) => `${free} free of ${total}`,
+  nearlyFull: "nearly full",
   actions: "Actions",
   noNodes: "No nodes",
-  lead: "Make leader",
-  leadTitle: (name: string) => `Make ${name} the leader?`,
-  leadEffect: (from: string | null | undefined) =>
+  makeLeader: "Make leader",
+  makeLeaderTitle: (name: string) => `Make ${name} the leader?`,
+  makeLeaderEffect: (from: string | null | undefined) =>
     `${from == null ? "The current leader" : from} transfers leadership. Changes are briefly unavailable; workflows keep running.`,
-  leadDone: (name: string) => `Leadership transfer to ${name} requested`,
+  makeLeaderDone: (name: string) => `Leadership transfer to ${name} requested`,
   remove: "Remove",
   removeTitle: (name: string) => `Remove ${name} from the cluster?`,
   removeEffect: (role: string, voter: boolean) =>
     `This ${role} (${voter ? "voter" : "non-voter"}) will leave the cluster. Data on its disk is not deleted.`,
-  removeHolds: (streams: number, messages: string) =>
+  removeBacklog: (streams: number, messages: string) =>
     `Its disk holds ${messages} messages in ${grouped(streams)} ${streams === 1 ? "stream" : "streams"}, as last reported.`,
-  removeSurvives: (n: number) =>
+  removeFaultTolerance: (n: number) =>
     `The cluster currently tolerates ${grouped(n)} more ${n === 1 ? "failure" : "failures"}.`,
   removeDone: (name: string) => `Removed ${name}`,
   workers: "Workers",
@@ -54,8 +54,8 @@ export const cluster = {
   alive: "online",
   gone: "unreachable",
   draining: "draining",
-  seen: "Last seen",
-  held: "Workflows",
+  lastSeen: "Last seen",
+  workflowCount: "Workflows",
   noWorkers: "No workers",
   noWorkersHint: "Nodes that run workflows register automatically.",
   drain: "Drain",
@@ -67,11 +67,11 @@ export const cluster = {
   owner: "Node",
   noOwner: "unassigned",
   epoch: "Epoch",
-  until: "Expires",
+  expires: "Expires",
   noLeases: "No leases",
   page: (page: number, total: number) => `Page ${grouped(page)} of ${grouped(total)}`,
-  before: "Previous",
-  after: "Next",
+  previousPage: "Previous",
+  nextPage: "Next",
   backlogs: "Backlogs",
   backlogsHint:
     "A stream is orphaned when its node is down or has been fenced. No data is lost as long as the disk is intact and the node comes back.",
@@ -83,15 +83,15 @@ export const cluster = {
   inUse: "in use",
   stranded: "orphaned",
   barred: "declared lost",
-  strandedSum: (streams: number, messages: string) =>
+  orphanedSummary: (streams: number, messages: string) =>
     `${grouped(streams)} orphaned ${streams === 1 ? "stream" : "streams"} with ${messages} messages, as last reported.`,
-  lose: "Declare lost",
-  loseTitle: (workflow: string) => `Declare this ${workflow} stream lost?`,
-  loseEffect: (messages: string, node: string) =>
+  declareLost: "Declare lost",
+  declareLostTitle: (workflow: string) => `Declare this ${workflow} stream lost?`,
+  declareLostEffect: (messages: string, node: string) =>
     `${messages} messages on ${node} will not be delivered, even if the node comes back, unless you run hermod backlog release on it.`,
-  loseUnknown: (node: string) =>
+  declareLostUnknownSize: (node: string) =>
     `The backlog on ${node} will not be delivered, even if the node comes back, unless you run hermod backlog release on it. Its size is unknown.`,
-  loseDone: (workflow: string) => `Declared a ${workflow} stream lost`,
+  declareLostDone: (workflow: string) => `Declared a ${workflow} stream lost`,
   reason: "Reason",
   reasonHint: "Recorded in the audit log.",
   reasonMissing: "Enter a reason.",

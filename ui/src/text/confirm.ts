@@ -1,5 +1,5 @@
 /** Strings for dialogs that confirm destructive actions. */
 export const confirmText = {
-  type: (name: string) => `Type ${name} to confirm`,
+  prompt: (name: string) => `Type ${name} to confirm`,
   mismatch: "The name does not match.",
 };

@@ -5,20 +5,22 @@ export const connectionText = {
   side: {
     sources: {
       title: "Sources",
-      one: "source",
+      singular: "source",
       create: "Create source",
-      none: "A source ingests messages, for example from a webhook, a file or a generator. Workflows reference it by ID.",
+      emptyHint:
+        "A source ingests messages, for example from a webhook, a file or a generator. Workflows reference it by ID.",
       unused: "No workflow uses this source.",
     },
     sinks: {
       title: "Sinks",
-      one: "sink",
+      singular: "sink",
       create: "Create sink",
-      none: "A sink delivers messages, for example to a file, a database or an HTTP API. Workflows reference it by ID.",
+      emptyHint:
+        "A sink delivers messages, for example to a file, a database or an HTTP API. Workflows reference it by ID.",
       unused: "No workflow uses this sink.",
     },
   },
-  column: { id: "Name", type: "Type", state: "State", changed: "Updated" },
+  column: { id: "Name", type: "Type", state: "State", updated: "Updated" },
   bulk: {
     effect: {
       test: "Each is tested with its saved configuration.",
@@ -26,13 +28,13 @@ export const connectionText = {
     },
     used: "used by a workflow",
   },
-  use: {
+  usage: {
     since: (age: string) => `for ${age}`,
-    waiting: (messages: number) => `${plural(messages, "message")} waiting, none lost`,
+    backlog: (messages: number) => `${plural(messages, "message")} pending, no data lost`,
     affected: (some: number, all: number) => `in ${some} of ${all} workflows`,
   },
   choose: "Select a connector",
-  otherKind: "Change connector",
+  changeConnector: "Change connector",
   id: "ID",
   idHint:
     "Used by workflows and cannot be changed later. Generated from the name by default. Allowed: letters, digits and - _ .",
@@ -45,7 +47,7 @@ export const connectionText = {
     sources: "How to handle messages that cannot be ingested.",
     sinks: "Batching, and how to handle rejected messages and outages.",
   },
-  unknownKind: (type: string) =>
+  unknownConnector: (type: string) =>
     `The ${type} connector is not available on this node, so there is no form for it. Its configuration is preserved.`,
   unknownKeys: (keys: string) => `These keys have no form field and are preserved: ${keys}.`,
   optional: "not set",
@@ -71,20 +73,20 @@ export const connectionText = {
     ok: (step: string, duration: string) => `Connection succeeded: ${step} (${duration})`,
     failed: (step: string, duration: string) => `Connection failed: ${step} (after ${duration})`,
   },
-  found: {
+  detected: {
     title: "Detected settings, with the keys that override them:",
-    nothing: "Cannot be read with these settings:",
+    unreadable: "Cannot be read with these settings:",
   },
   saved: "Saved",
-  made: "Created",
+  created: "Created",
   dirty: "Unsaved changes",
-  dirtyKept: "Your changes are kept while you navigate, but are lost if you close this tab.",
+  dirtyHint: "Your changes are kept while you navigate, but are lost if you close this tab.",
   discard: "Discard changes",
   usedBy: "Used by",
   problems: "Not saved. Fix these errors first",
-  gone: (noun: string) => `Deleted ${noun}`,
+  deleted: (noun: string) => `Deleted ${noun}`,
   deleteTitle: (noun: string, id: string) => `Delete ${noun} ${id}?`,
   deleteText: "This permanently deletes it and its secrets.",
-  usedBefore: (count: number) => `It cannot be deleted while it is used by ${plural(count, "workflow")}.`,
-  diff: { gone: "removed", new: "added", same: "", left: "unchanged lines", none: "No differences" },
+  inUse: (count: number) => `It cannot be deleted while it is used by ${plural(count, "workflow")}.`,
+  diff: { gone: "removed", new: "added", same: "", collapsed: "unchanged lines", none: "No differences" },
 } as const;

@@ -2,16 +2,16 @@ import { plural } from "../format/numbers";
 
 /** Strings for the dashboard. */
 export const dashboardText = {
-  figures: {
+  columns: {
     workflow: "Workflow",
-    says: "Status",
+    status: "Status",
     in: "in",
     out: "out",
-    waiting: "backlog",
-    dead: "dead letters",
+    backlog: "backlog",
+    deadLetters: "dead letters",
   },
-  sentence: {
-    is: {
+  overall: {
+    health: {
       running: "is running",
       idle: "is idle",
       waiting: "is waiting",
@@ -26,24 +26,24 @@ export const dashboardText = {
     },
     others: (others: number) =>
       `${plural(others, "more workflow")} ${others === 1 ? "needs" : "need"} attention.`,
-    well: (rate: string | undefined, waiting: string, oldest: string) =>
-      `${rate === undefined ? "" : `${rate} incoming, `}${waiting} waiting${oldest}, none lost.`,
+    healthy: (rate: string | undefined, waiting: string, oldest: string) =>
+      `${rate === undefined ? "" : `${rate} incoming, `}${waiting} pending${oldest}, no data lost.`,
     oldest: (age: string) => ` (oldest ${age})`,
   },
-  numbers: {
+  keyMetrics: {
     title: "Key metrics",
     in: "Messages in",
     out: (rate: string) => `${rate} out`,
-    waiting: "Backlog",
+    backlog: "Backlog",
     oldest: (age: string) => `oldest ${age}`,
-    nothingOld: "at the slowest sinks",
-    dead: "Open dead letters",
-    look: "View dead letters",
+    backlogHint: "at the slowest sinks",
+    deadLetters: "Open dead letters",
+    viewDeadLetters: "View dead letters",
     disk: "Lowest free disk space",
-    of: (total: string, node: string) => `of ${total} on ${node}`,
+    diskTotal: (total: string, node: string) => `of ${total} on ${node}`,
   },
   attention: "Needs attention",
-  inOrder: "Healthy",
+  healthy: "Healthy",
   notRunning: "Not running",
   summary: (problems: number, all: number) =>
     problems === 0
@@ -53,27 +53,27 @@ export const dashboardText = {
   lagging: (sinks: string) => `${sinks}: catching up from the log`,
   deadLetters: (amount: string) => `${amount} open`,
   empty: {
-    what: "workflow",
+    noun: "workflow",
     hint: "A workflow reads messages from a source, buffers them on disk and delivers them to sinks.",
     action: "Create your first workflow",
     denied: "Ask a user with the Editor role to create one.",
   },
   cluster: {
     label: "Cluster",
-    of: (reachable: number, all: number) => `${reachable} of ${plural(all, "node")}`,
-    survives: (more: number) =>
+    reachable: (reachable: number, all: number) => `${reachable} of ${plural(all, "node")}`,
+    faultTolerance: (more: number) =>
       more === 0 ? "no fault tolerance" : `tolerates ${more} more ${more === 1 ? "failure" : "failures"}`,
     quorumLost: "quorum lost",
     single: "1 node, no failover",
     shared: (nodes: number) => `${plural(nodes, "node")} sharing a database`,
     leader: (name: string) => `leader ${name}`,
     noLeader: "no known leader",
-    silent: (names: readonly string[]) =>
+    unreachable: (names: readonly string[]) =>
       `${names.join(", ")} ${names.length === 1 ? "is" : "are"} unreachable.`,
     readOnly:
       "The cluster is read-only because a majority of nodes is unreachable. Workflows stop when their leases expire.",
   },
-  stranded: {
+  orphaned: {
     title: (streams: number) => plural(streams, "orphaned backlog"),
     stream: (workflow: string, node: string, messages: string) =>
       `${workflow} on ${node}: ${messages} waiting`,
@@ -91,10 +91,10 @@ export const dashboardText = {
 
 /** Strings for the command palette and help. */
 export const commandText = {
-  keys: "Ctrl K",
+  shortcut: "Ctrl K",
   open: "Search",
   placeholder: "Search pages, workflows, sources, sinks",
-  nothing: "No results",
+  noResults: "No results",
   groups: { pages: "Pages", workflows: "Workflows", sources: "Sources", sinks: "Sinks" },
   help: "Keyboard shortcuts",
 } as const;

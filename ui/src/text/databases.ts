@@ -3,37 +3,37 @@ import { grouped, plural } from "../format/numbers";
 /** Strings for table and column pickers, and for database prerequisites. */
 export const databaseText = {
   list: {
-    ask: "List tables",
-    again: "Refresh list",
-    unfilled: "Enter a host or connection string first.",
+    load: "List tables",
+    refresh: "Refresh list",
+    missingAddress: "Enter a host or connection string first.",
     stale: "The connection settings have changed since this list was loaded.",
     none: "No tables are visible to this user.",
     search: "Search tables",
-    found: (some: number, all: number) =>
+    matchCount: (some: number, all: number) =>
       some === all ? plural(all, "table") : `${grouped(some)} of ${plural(all, "table")}`,
     label: "Available tables",
-    keys: "Use the arrow keys to navigate and Space to select.",
-    keysOne: "Use the arrow keys to navigate and Enter to select.",
+    keyboardHint: "Use the arrow keys to navigate and Space to select.",
+    keyboardHintSingle: "Use the arrow keys to navigate and Enter to select.",
     rows: (rows: number) => `about ${plural(rows, "row")}`,
     all: (schema: string) => `All tables in ${schema}`,
     allHint: (tables: number) => plural(tables, "table"),
     bySchema: "included with schema",
-    tickFound: (tables: number) => `Select ${tables === 1 ? "match" : `all ${grouped(tables)}`}`,
+    selectMatches: (tables: number) => `Select ${tables === 1 ? "match" : `all ${grouped(tables)}`}`,
   },
-  chosen: {
+  selected: {
     title: (tables: number) => `Selected: ${grouped(tables)}`,
     none: "No tables selected.",
     missing: "not found on server",
     add: "Add by name",
     addHint: "`schema.table`, or `schema.*` for every table in a schema.",
-    addGo: "Add",
+    addSubmit: "Add",
     remove: (name: string) => `Remove ${name}`,
     sample: (name: string) => `Preview ${name}`,
     sampleShort: "Preview",
     more: (tables: number) => `Show ${grouped(tables)} more`,
     all: (schema: string) => `all tables in ${schema}`,
   },
-  one: { choose: "Select table", hide: "Hide list" },
+  picker: { choose: "Select table", hide: "Hide list" },
   sample: {
     label: (name: string) => `First rows of ${name}`,
     none: (name: string) => `${name} has no rows yet.`,
@@ -52,16 +52,16 @@ export const databaseText = {
     hint: "Suggests a target column for each source column. Without a mapping, the table has an `id` column and a column for the whole message.",
     source: "Source",
     table: "Source table",
-    go: "Suggest mapping",
+    suggest: "Suggest mapping",
     fromMessage: "Infer columns from message",
     compare: "Compare source and target columns",
-    compareGo: "Compare",
-    fresh: {
+    compareSubmit: "Compare",
+    onNewColumn: {
       add: "new column",
       ignore: "ignored",
       refuse: "no match: the sink would stall",
     } as Readonly<Record<string, string>>,
-    alike: (similarName: string, here: string) =>
+    similarColumn: (similarName: string, here: string) =>
       `A similar column \`${similarName}\` exists. Add a mapping step to write \`source.${here}\` to it.`,
     noColumns: (table: string) => `\`${table}\` is not visible to the source.`,
     needsTable: "Set `table` to a single table first, not a placeholder such as `{table}`.",
@@ -70,10 +70,11 @@ export const databaseText = {
     from: "Source column",
     to: "Target column",
     target: (column: string) => `Target column for ${column}`,
-    leave: "Skip",
-    byHand: (columns: number) => (columns === 0 ? "Map columns manually" : `Edit columns (${columns})`),
-    misfit: (from: string, to: string) => `${from} to ${to}: rows with incompatible values are rejected`,
-    unfilled: (columns: string) =>
+    skip: "Skip",
+    manual: (columns: number) => (columns === 0 ? "Map columns manually" : `Edit columns (${columns})`),
+    typeMismatch: (from: string, to: string) =>
+      `${from} to ${to}: rows with incompatible values are rejected`,
+    unmapped: (columns: string) =>
       `Not mapped: ${columns}. Rows are rejected unless there is a default value.`,
     missing: "The target table does not exist yet. It will be created with the source's columns.",
     bytes: "binary values are written as base64 text; without a column mapping they stay binary",
@@ -81,22 +82,22 @@ export const databaseText = {
   source: {
     title: "Source database",
     retained: "Retained WAL",
-    left: "Remaining WAL retention",
+    remaining: "Remaining WAL retention",
     age: "Last change",
     ago: (time: string) => `${time} ago`,
   },
-  copying: {
+  snapshot: {
     rows: (done: string, all: string) => `${done} of about ${all} rows`,
     tables: (done: number, all: number) => `${grouped(done)} of ${plural(all, "table")}`,
-    left: (time: string) => `about ${time} left`,
-    bar: "Snapshot progress",
-    again: "Re-snapshot tables",
-    ask: (id: string) => `Re-snapshot the tables in ${id}?`,
+    remaining: (time: string) => `about ${time} left`,
+    progressLabel: "Snapshot progress",
+    resnapshot: "Re-snapshot tables",
+    confirmTitle: (id: string) => `Re-snapshot the tables in ${id}?`,
     effect:
       "Every row is read again while changes keep streaming. Existing rows are overwritten, so targets with keys get no duplicates. The load on the database is the same as for the initial snapshot.",
-    which: "Tables to snapshot",
-    every: "All tables",
-    go: "Re-snapshot",
+    tablesLabel: "Tables to snapshot",
+    allTables: "All tables",
+    submit: "Re-snapshot",
     done: "Re-snapshot started",
   },
 } as const;

@@ -1,18 +1,18 @@
 import type { Action, Cause, Job } from "../api/deadLetters";
 import { count, grouped, plural } from "../format/numbers";
 
-const DID = { replay: "replayed", discard: "discarded" } as const;
+const PAST_TENSE = { replay: "replayed", discard: "discarded" } as const;
 
 /** Strings for the dead letters page. */
-export const deadLetters = {
+export const deadLetterText = {
   title: "Dead letters",
   workflow: "Workflow",
   allWorkflows: "All workflows",
   none: "No open dead letters",
   noneHint: "Every ingested message has been delivered, is in flight, or has been resolved.",
-  noneKnown: "No open dead letters on the nodes that responded",
-  silent: (nodes: string) => `No response from ${nodes}. Dead letters stored there are not included.`,
-  sum: (total: number, causes: readonly Cause[]) => {
+  noneOnReachableNodes: "No open dead letters on the nodes that responded",
+  unresponsive: (nodes: string) => `No response from ${nodes}. Dead letters stored there are not included.`,
+  summary: (total: number, causes: readonly Cause[]) => {
     const workflows = new Set(causes.map((cause) => cause.workflow)).size;
     return `${plural(total, "message")} not delivered: ${plural(causes.length, "cause")} in ${plural(workflows, "workflow")}.`;
   },
@@ -22,19 +22,19 @@ export const deadLetters = {
   cause: "Cause",
   allCauses: (n: number) => `All ${grouped(n)} causes`,
   noReason: "No reason given",
-  first: "first seen",
+  firstSeen: "first seen",
   atSink: "sink",
-  of: "in",
+  inWorkflow: "in",
   origin: (kind: string, name: string) =>
     kind === "log" ? `write-ahead log, ${name}` : `${kind} ${name}`.trim() || "–",
-  place: "Failed at",
+  failedAt: "Failed at",
   kind: "Type",
   reason: "Reason",
   filter: "Filter",
-  by: { origin: "Failed at", kind: "Type", node: "Node", contains: "Message contains" },
+  filterBy: { origin: "Failed at", kind: "Type", node: "Node", contains: "Message contains" },
   payload: "Payload",
   any: "All",
-  closed: "Include replayed and discarded",
+  includeClosed: "Include replayed and discarded",
   matching: (total: string) => `${total} matching`,
   noMatch: "No matching dead letters",
   list: "Dead letters",
@@ -42,23 +42,23 @@ export const deadLetters = {
   age: "Age",
   attempts: "Attempts",
   state: "State",
-  again: "failed again",
-  someAgain: (messages: number) => `${count(messages)} failed again`,
+  failedAgain: "failed again",
+  failedAgainCount: (messages: number) => `${count(messages)} failed again`,
   firstFailed: "First failed",
   firstPage: "First page",
   next: "Next page",
-  act: { replay: "Replay", discard: "Discard" },
-  actOn: (action: Action, n: number | undefined, all: boolean) =>
+  actions: { replay: "Replay", discard: "Discard" },
+  bulkLabel: (action: Action, n: number | undefined, all: boolean) =>
     `${action === "replay" ? "Replay" : "Discard"} ${all ? "all " : ""}${n === undefined ? "" : grouped(n)}${all ? " matching" : " selected"}`,
-  ask: {
+  confirmTitle: {
     replay: (subject: string, workflow: string) => `Replay ${subject} in ${workflow}?`,
     discard: (subject: string, workflow: string) => `Discard ${subject} in ${workflow}?`,
   },
-  chosen: (n: number | undefined) =>
+  subject: (n: number | undefined) =>
     n === undefined
       ? "all matching dead letters"
       : `${grouped(n)} ${n === 1 ? "dead letter" : "dead letters"}`,
-  ofFilter: (filter: object) =>
+  filterScope: (filter: object) =>
     `Applies to dead letters with ${Object.entries(filter)
       .map(([name, value]) => `${name} “${String(value)}”`)
       .join(", ")}, including any that arrive while the job runs.`,
@@ -74,88 +74,88 @@ export const deadLetters = {
     { value: "1000", label: "1,000 per second" },
   ],
   dryRun: "Dry run",
-  dryRuns: "Counting…",
-  dryDone: (
+  dryRunPending: "Counting…",
+  dryRunResult: (
     action: Action,
     matched: number,
     skipped: number,
     sinks: readonly (readonly [string, number])[],
   ) =>
     [
-      `Dry run: ${plural(matched, "message")} would be ${DID[action]}`,
+      `Dry run: ${plural(matched, "message")} would be ${PAST_TENSE[action]}`,
       sinks.length > 0 ? `: ${sinks.map(([sink, n]) => `${grouped(n)} to ${sink}`).join(", ")}` : "",
       skipped > 0 ? `. ${grouped(skipped)} would be skipped (already resolved)` : "",
       ".",
     ].join(""),
-  dryFailed: (reason: string) => `Dry run failed: ${reason}`,
+  dryRunFailed: (reason: string) => `Dry run failed: ${reason}`,
   jobs: "Jobs",
   job: {
     title: (action: Action, state: Job["state"], workflow: string) => {
       const doing = action === "replay" ? "Replaying" : "Discarding";
       const noun = action === "replay" ? "Replay" : "Discard";
-      const ends = {
+      const titles = {
         running: `${doing} dead letters in ${workflow}`,
         done: `${noun} of dead letters in ${workflow} completed`,
         cancelled: `${noun} of dead letters in ${workflow} was canceled`,
         failed: `${noun} of dead letters in ${workflow} failed`,
         interrupted: `${noun} of dead letters in ${workflow} was interrupted because its node stopped`,
       };
-      return ends[state];
+      return titles[state];
     },
-    came: ({ action, changed, skipped, failed, matched, state }: Job, done: number) =>
+    result: ({ action, changed, skipped, failed, matched, state }: Job, done: number) =>
       [
         state === "running" ? `${count(done)} of ${count(matched)}: ` : "",
-        `${count(changed)} ${DID[action]}`,
+        `${count(changed)} ${PAST_TENSE[action]}`,
         skipped > 0 ? `, ${count(skipped)} skipped (already resolved)` : "",
         failed > 0 ? `, ${count(failed)} failed` : "",
         state !== "running" && matched > done ? `, ${count(matched - done)} not processed` : "",
         ".",
       ].join(""),
-    again: (messages: number) =>
+    failedAgain: (messages: number) =>
       `${plural(messages, "message")} failed again because the cause persists. ${messages === 1 ? "It is" : "They are"} listed below with previous attempts.`,
     progress: (done: number, matched: number) => `${grouped(done)} of ${grouped(matched)}`,
-    cancelOf: (action: Action, workflow: string) => `Cancel ${action} for ${workflow}`,
+    cancelLabel: (action: Action, workflow: string) => `Cancel ${action} for ${workflow}`,
     close: "Close",
     by: (username: string) => `by ${username},`,
   },
-  one: (name: string) => `Dead letter ${name}`,
-  tried: (attempts: number) => `after ${plural(attempts, "attempt")}`,
-  journey: "Trace through workflow",
+  itemTitle: (name: string) => `Dead letter ${name}`,
+  afterAttempts: (attempts: number) => `after ${plural(attempts, "attempt")}`,
+  trace: "Trace through workflow",
   messageId: "Message ID",
   missedSinks: "Also not delivered to",
-  when: "Time",
+  time: "Time",
   message: "Message",
   download: "Download",
   contentsDenied: "Only Editors can view message contents.",
   binary: "The payload is binary and is shown as base64. It can be replayed unchanged.",
-  piece: (from: string, to: string, all: string) => `Characters ${from} to ${to} of ${all}`,
-  pieceBefore: "Previous part",
-  pieceAfter: "Next part",
+  chunkRange: (from: string, to: string, all: string) => `Characters ${from} to ${to} of ${all}`,
+  previousChunk: "Previous part",
+  nextChunk: "Next part",
   changes: "Your changes",
-  stillJson: "✓ Valid JSON. Your changes:",
-  noJson: (reason: string) => `✕ Invalid JSON: ${reason}`,
+  validJson: "✓ Valid JSON. Your changes:",
+  invalidJson: (reason: string) => `✕ Invalid JSON: ${reason}`,
   replayEdited: "Replay with changes",
-  replayBroken: "Replay invalid JSON anyway",
+  replayInvalid: "Replay invalid JSON anyway",
   undo: "Undo all changes",
   replayed: (name: string) => `${name} queued for replay`,
-  earlier: "Previous attempts",
-  earlierOne: (name: string) => `This is a replay of ${name}.`,
-  earlierGone: (name: string, attempts: number) =>
+  previousAttempts: "Previous attempts",
+  replayOf: (name: string) => `This is a replay of ${name}.`,
+  replayOfExpired: (name: string, attempts: number) =>
     `This is a replay of ${name}, which failed after ${plural(attempts, "attempt")} and is no longer retained.`,
   replayedAsIs: "Replayed unchanged.",
   replayedWith: "Replayed with these changes:",
 };
 
 /** Strings for transforming dead letters before a bulk replay. */
-export const correctionText = {
+export const transformText = {
   fields: "Fix a field in all messages",
   more: (n: number) => `${grouped(n)} more fields. Reference them in the program below.`,
   name: (field: string) => `New name for ${field}`,
-  value: (was: string) => `Replace ${was === "" ? "empty values" : was} with`,
+  value: (current: string) => `Replace ${current === "" ? "empty values" : current} with`,
   label: "Transform before replay",
   hint: "A VRL program, such as `.amount = to_float!(.amount)`. Leave empty to replay messages unchanged.",
   examples: (n: number) => (n === 1 ? "Preview" : `Preview of ${grouped(n)} messages`),
-  stays: (reason: string) => `Unchanged: ${reason}`,
+  unchanged: (reason: string) => `Unchanged: ${reason}`,
   dropped: "dropped by the program",
-  nothing: "no message is stored",
+  noMessage: "no message is stored",
 } as const;

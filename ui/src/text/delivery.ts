@@ -1,6 +1,6 @@
 /** Descriptions of the source and sink settings outside `config`. */
 export const deliveryText = {
-  oversizedDead:
+  oversizedDeadLetter:
     "Create a dead letter with the message's table, key and size, but not its content. Other messages continue, and the source warns that the targets are missing it.",
   oversizedStop: "Stop the workflow before the message.",
   oversized: "How to handle a message that is too large for the write-ahead log, such as a 200 MB row.",
@@ -15,7 +15,7 @@ export const deliveryText = {
   interval: "Initial backoff. Doubles on each retry, with jitter.",
   intervalMax: "Maximum backoff.",
   outageWait: "Hold messages until the sink recovers.",
-  outageDead: "Dead-letter messages after `max_retries` retries (3 by default).",
+  outageDeadLetter: "Dead-letter messages after `max_retries` retries (3 by default).",
   outage: "What to do while the sink is unreachable.",
   slowLag: "Let the sink fall behind and catch up from the buffer.",
   slowBlock: "Apply backpressure to the source.",

@@ -30,34 +30,36 @@ export const guaranteeText = {
       long: "The offset is committed in the same transaction as the data, which prevents duplicates and fences previous owners.",
     },
   },
-  nowhere: {
+  noSink: {
     short: "no sink",
     long: "This path does not reach a sink yet, so its messages are dropped.",
   },
   unknown: { short: "–", long: "The guarantees of the downstream sinks are not known yet." },
-  lacks: (requiredValue: string, provided: string) => `requires ${requiredValue}, but provides ${provided}`,
+  shortfall: (requiredValue: string, provided: string) =>
+    `requires ${requiredValue}, but provides ${provided}`,
 } as const;
 
 /** Descriptions of step and workflow settings. Connectors supply their own. */
-export const settingsText = {
+export const optionText = {
   conditions:
     "All conditions must match. A field is a payload path such as `customer.city`. Prefix it with `@` for a message attribute, such as `@id`.",
   operator: {
     is: "is",
     isNot: "is not",
-    above: "is greater than",
+    greaterThan: "is greater than",
     atLeast: "is at least",
-    below: "is less than",
+    lessThan: "is less than",
     atMost: "is at most",
     contains: "contains",
-    containsNot: "does not contain",
+    notContains: "does not contain",
     matches: "matches",
-    matchesNot: "does not match",
+    notMatches: "does not match",
     exists: "exists",
-    existsNot: "does not exist",
+    notExists: "does not exist",
   },
   decimal: {
-    what: "Decimal separator for ambiguous numeric strings such as `1,234`. Defaults to the source's number format, if known.",
+    description:
+      "Decimal separator for ambiguous numeric strings such as `1,234`. Defaults to the source's number format, if known.",
     comma: "comma: 1.234,56",
     point: "point: 1,234.56",
   },
@@ -66,14 +68,14 @@ export const settingsText = {
   program: {
     condition:
       "Alternative to conditions: a VRL expression that returns true or false, such as `.total > 1000`.",
-    change:
+    mapping:
       "Alternative to individual fields: a VRL program, such as `.total = to_float!(.total) * 1.19`. Other fields are unchanged.",
-    offered: "Matching fields and functions",
+    suggestions: "Matching fields and functions",
   },
   onError: {
-    what: "What to do with a message when this step fails and no error output is connected.",
+    description: "What to do with a message when this step fails and no error output is connected.",
     fail: "send to the dead-letter queue",
-    goOn: "flag it and pass it on unchanged",
+    continue: "flag it and pass it on unchanged",
     drop: "drop the message",
   },
   name: "Display name.",
@@ -83,8 +85,8 @@ export const settingsText = {
     "After a majority of the buffer's servers has stored the message. Requires a `nats` or `kafka` buffer.",
   delivered: "After every sink has confirmed the message, or it is stored as a dead letter.",
   require: "Minimum guarantee for every sink. Validation fails if a sink provides less.",
-  letterSink: "A sink that receives a copy of each open dead letter. It must not be used in the graph.",
-  lettersFirst: "Whether to replay open dead letters on every start, before new messages.",
+  deadLetterSink: "A sink that receives a copy of each open dead letter. It must not be used in the graph.",
+  prioritizeDlq: "Whether to replay open dead letters on every start, before new messages.",
   retries: "Number of retries before a rejected message becomes a dead letter. Defaults to 0.",
   interval: "Initial retry backoff. Doubles on each retry.",
   keep: "Retains delivered messages so that you can inspect and resend them. They are deleted first when disk space runs low.",
@@ -108,32 +110,32 @@ export const kindText = {
     saved: "Saved",
     connect: "Connect to an existing step",
   },
-  filter: { title: "Filter", sentence: "Keeps matching messages. Drops and counts the rest." },
-  condition: { title: "Condition", sentence: "Routes messages to a true or false branch." },
-  mapping: { title: "Set fields", sentence: "Sets values in the payload and leaves the rest unchanged." },
+  filter: { title: "Filter", description: "Keeps matching messages. Drops and counts the rest." },
+  condition: { title: "Condition", description: "Routes messages to a true or false branch." },
+  mapping: { title: "Set fields", description: "Sets values in the payload and leaves the rest unchanged." },
 } as const;
 
 /** Strings for the workflow editor. */
 export const editorText = {
   title: (id: string) => `Edit ${id}`,
   /** Counts the copied steps and notes. */
-  part: (nodes: number, notes: number) =>
+  fragmentSize: (nodes: number, notes: number) =>
     [nodes > 0 && plural(nodes, "step"), notes > 0 && plural(notes, "note")].filter(Boolean).join(", "),
   /** The default name of a new workflow. */
-  fresh: "workflow",
+  defaultName: "workflow",
   open: "Edit",
   readOnly: "Read-only. Editing requires the Editor role.",
-  fact: {
+  status: {
     clean: "no changes",
     saving: "saving…",
     saved: "draft saved",
     failed: "save failed; stored in this browser, retrying",
     live: (version: number) => `v${version} live since`,
     notLive: (version: number) => `v${version} published, not live`,
-    other: (version: number) => `v${version} is still live`,
+    stillLive: (version: number) => `v${version} is still live`,
     never: "never published",
     changes: (count: number) => plural(count, "unpublished change"),
-    others: (names: string) => `other drafts: ${names}`,
+    otherDrafts: (names: string) => `other drafts: ${names}`,
     newer: (version: number, author: string) =>
       `${author === "" ? "Someone" : author} published v${version} after you started editing. Your draft is kept, and you can compare both when you publish.`,
   },
@@ -143,7 +145,7 @@ export const editorText = {
     name: "Name",
     note: "Change description",
     noteHint: "Shown in the version history.",
-    nothing: "No changes since the last published version.",
+    noChanges: "No changes since the last published version.",
     first: "This is the first version.",
     diff: "Show JSON diff",
     running:
@@ -152,7 +154,7 @@ export const editorText = {
     only: "Publish only",
     andStart: "Publish and start",
     done: (version: number) => `Published v${version}`,
-    refused: "Not published. Fix these errors first",
+    invalid: "Not published. Fix these errors first",
     notStarted: "Published, but failed to start:",
   },
   discard: {
@@ -163,16 +165,16 @@ export const editorText = {
   },
   problems: {
     title: "Problems",
-    some: (count: number) => plural(count, "error"),
-    notes: (count: number) => plural(count, "warning"),
+    errors: (count: number) => plural(count, "error"),
+    warnings: (count: number) => plural(count, "warning"),
   },
   tool: {
     undo: "Undo",
     redo: "Redo",
-    tidy: "Auto-layout",
+    autoLayout: "Auto-layout",
     settings: "Settings",
-    text: "JSON view",
-    picture: "Graph view",
+    jsonView: "JSON view",
+    graphView: "Graph view",
     versions: "Versions",
     more: "More",
     add: "Add",
@@ -186,50 +188,50 @@ export const editorText = {
     after: (id: string) => `Add a step after ${id}`,
     between: "Insert a step",
     connect: (id: string) => `Connect ${id} to`,
-    nothing: "No results",
+    noResults: "No results",
     click: "Or click the step to connect to.",
   },
   node: {
     name: "Step name",
     taken: "Another step already has this name.",
     remove: "Remove",
-    leads: "Outputs",
-    nowhere: "not connected",
+    outputs: "Outputs",
+    noSink: "not connected",
     unknown: (type: string) => `The editor has no form for ${type}. Its configuration is preserved.`,
     /** Buttons that connect a step's optional outputs. */
-    rare: {
+    addOutput: {
       error: "Add error output",
       late: "Add late event output",
       duplicate: "Add duplicate output",
       miss: "Add no-match output",
     } as Readonly<Record<string, string>>,
     panel: "Settings panel",
-    wider: "Settings panel width",
+    resize: "Settings panel width",
   },
-  end: {
-    which: { source: "Source", sink: "Sink" },
+  connection: {
+    label: { source: "Source", sink: "Sink" },
     settings: (id: string) => `Settings for ${id}`,
     hint: "Saved separately from the workflow. Other workflows may use it, and changes take effect as soon as you save.",
     choose: "Select an existing one or create a new one",
     saved: "Existing",
     new: "Create new",
-    make: (title: string) => `New: ${title}`,
+    newOption: (title: string) => `New: ${title}`,
     notLive:
       "Publish and start the workflow to send messages. The preview below shows how a message will be processed.",
   },
   edge: {
     title: (from: string, to: string) => `${from} → ${to}`,
-    promise: "Delivery guarantee",
-    refused: "Weaker than the workflow requires",
+    guarantee: "Delivery guarantee",
+    tooWeak: "Weaker than the workflow requires",
     insert: "Insert step",
   },
   preview: {
     title: "Preview",
     sample: "Message",
-    kinds: { madeUp: "mock data", pinned: "pinned", live: "live" },
+    kinds: { mock: "mock data", pinned: "pinned", live: "live" },
     edit: "Edit message",
     reset: "Reset to mock data",
-    take: "Capture live message",
+    capture: "Capture live message",
     none: "No messages received in 10 s.",
     field: "Field",
     in: "Input",
@@ -241,16 +243,16 @@ export const editorText = {
     delivered: "The message would be delivered to this sink. Previews do not write anything.",
     failed: "The message would become a dead letter:",
     notReached: "The message does not reach this step.",
-    branch: (branch: string, goesOn: boolean) =>
-      goesOn
+    branch: (branch: string, isConnected: boolean) =>
+      isConnected
         ? `The message continues on the “${branch}” branch.`
         : `The message takes the “${branch}” branch, which is not connected, so it ends here.`,
-    stuck: "Fix these errors to see a preview:",
+    blocked: "Fix these errors to see a preview:",
   },
-  asText: {
+  jsonView: {
     label: "Workflow (JSON)",
     syntax: "Invalid JSON. The draft was not updated",
-    strays: (pointers: string) =>
+    invalidEntries: (pointers: string) =>
       `The draft was not updated. These entries are missing an ID, type or endpoint: ${pointers}`,
   },
   pasted: (count: string) => `${count} pasted`,

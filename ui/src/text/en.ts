@@ -1,7 +1,7 @@
 /** Strings shared across the UI. All user-visible text that does not come from the server lives in this directory. */
 export const text = {
   product: "Hermod",
-  skip: "Skip to content",
+  skipToContent: "Skip to content",
   nav: {
     dashboard: "Dashboard",
     workflows: "Workflows",
@@ -22,24 +22,24 @@ export const text = {
   theme: { light: "Light", dark: "Dark", auto: "System", label: "Theme" },
   zone: { local: "Local time", UTC: "UTC", label: "Time zone" },
   live: {
-    lost: (age: string) => `Disconnected for ${age}. Showing the last known values. Reconnecting…`,
+    disconnected: (age: string) => `Disconnected for ${age}. Showing the last known values. Reconnecting…`,
   },
   state: {
     loading: "Loading",
     failed: "Failed to load",
     unreachable: "The node is not responding",
     unreachableHint: "It may be restarting.",
-    triesAgain: "This page retries automatically.",
+    autoRetry: "This page retries automatically.",
     retry: "Retry",
     copy: "Copy",
     copied: "Copied",
     denied: "Access denied",
     deniedHint: (role: string) => `You need the ${role} role.`,
     none: (noun: string) => `No ${noun}s yet`,
-    noneMatches: (total: string) => `No results (${total} total)`,
+    noMatches: (total: string) => `No results (${total} total)`,
     clear: "Clear filters",
-    missing: "Not found",
-    needs: (role: string) => `Requires the ${role} role`,
+    notFound: "Not found",
+    requiresRole: (role: string) => `Requires the ${role} role`,
   },
   newId: (id: string) => `The ID will be \`${id}\`. It is used in URLs and cannot be changed later.`,
   setup: {
@@ -59,7 +59,7 @@ export const text = {
     expired: "Your session has expired. Log in to continue.",
     code: "Authentication code",
     codeHint: "Enter the 6-digit code from your authenticator app, or a recovery code.",
-    with: (provider: string) => `Log in with ${provider}`,
+    withProvider: (provider: string) => `Log in with ${provider}`,
   },
   action: {
     save: "Save",

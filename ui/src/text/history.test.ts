@@ -24,8 +24,14 @@ test("an outage shows the sink, duration, cause and peak backlog", () => {
 test("restarts and failovers name the nodes", () => {
   const nodeDown = { at_ms: 0, until_ms: 137_000, kind: "node_away", node: "n2", text: "killed" } as const;
   expect(describeEvent(nodeDown)).toBe("Node n2 down for 2 min 17 s: killed");
-  const over = { at_ms: 0, kind: "workflow_taken_over", workflow: "orders", node: "n1", from: "n2" } as const;
-  expect(describeEvent(over)).toBe("orders failed over from n2 to n1");
+  const overrides = {
+    at_ms: 0,
+    kind: "workflow_taken_over",
+    workflow: "orders",
+    node: "n1",
+    from: "n2",
+  } as const;
+  expect(describeEvent(overrides)).toBe("orders failed over from n2 to n1");
 });
 
 test("only a finished interval has an end time", () => {

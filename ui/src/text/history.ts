@@ -1,6 +1,6 @@
 import type { HistoryEvent } from "../api/history";
 import { plural } from "../format/numbers";
-import { span } from "../format/time";
+import { formatDuration } from "../format/time";
 
 type Kind = HistoryEvent["kind"];
 
@@ -44,11 +44,11 @@ export function describeEvent(
   const durationText = () => {
     if (isOngoing && nowMs === undefined) return "(ongoing)";
     const ms = (event.until_ms ?? nowMs ?? event.at_ms) - event.at_ms;
-    return `for ${ms < 1_000 ? "less than 1 s" : span(ms)}${isOngoing ? " (ongoing)" : ""}`;
+    return `for ${ms < 1_000 ? "less than 1 s" : formatDuration(ms)}${isOngoing ? " (ongoing)" : ""}`;
   };
   const reasonSuffix = text === "" ? "" : `: ${text}`;
-  const waited = event.waiting ? ` Peak backlog: ${plural(event.waiting, "message")}.` : "";
-  const outage = () => `${durationText()}.${text === "" ? "" : ` ${asSentence(text)}`}${waited}`;
+  const peakBacklog = event.waiting ? ` Peak backlog: ${plural(event.waiting, "message")}.` : "";
+  const outage = () => `${durationText()}.${text === "" ? "" : ` ${asSentence(text)}`}${peakBacklog}`;
   const workflowSuffix = workflow === "" ? "" : ` in ${workflow}`;
   switch (kind) {
     case "node_started":
@@ -104,12 +104,12 @@ export const historyText = {
   title: "Events",
   range: "Time range",
   ranges: { "1h": "1 hour", "12h": "12 hours", "2d": "2 days", "30d": "30 days" },
-  lookAt: (time: string) => `Inspect ${time}`,
+  inspect: (time: string) => `Inspect ${time}`,
   diff: (version: number) => `View changes in v${version}`,
   none: "No events in this time range.",
-  silent: (nodes: string) => `Events from ${nodes} are missing: no response.`,
+  unresponsive: (nodes: string) => `Events from ${nodes} are missing: no response.`,
   more: (count: string) => `Show ${count} older`,
-  moment: {
+  details: {
     title: "Event details",
     close: "Close",
     logs: "View logs for this minute",
@@ -121,18 +121,18 @@ export const historyText = {
     in: "Messages in per second",
     out: (sink: string) => `Messages to ${sink} per second`,
     outAll: "Messages out per second",
-    waiting: "Backlog (slowest sink)",
+    backlog: "Backlog (slowest sink)",
     lag: "Age of oldest waiting message",
     latency: "End-to-end latency",
     errors: "Source, step and sink errors",
     noErrors: "No errors.",
-    dead: "New dead letters",
-    noDead: "No new dead letters.",
+    deadLetters: "New dead letters",
+    noDeadLetters: "No new dead letters.",
     free: "Free disk space",
     more: (sinks: string) => `${sinks} more sinks are not shown. See each sink's page.`,
-    silent: (nodes: string) => `Metrics from ${nodes} are missing: no response.`,
+    unresponsive: (nodes: string) => `Metrics from ${nodes} are missing: no response.`,
     table: "View as table",
     time: "Time",
-    gathering: "No data yet. Charts appear once a workflow has run for 30 seconds in this time range.",
+    noData: "No data yet. Charts appear once a workflow has run for 30 seconds in this time range.",
   },
 } as const;

@@ -10,8 +10,8 @@ export const labelText = {
   more: (n: number) => `and ${grouped(n)} more`,
   /** The description of a workflow version created by a tag change. */
   message: (tags: readonly string[]) => (tags.length === 0 ? "No tags" : `Tags: ${tags.join(", ")}`),
-  favourite: (id: string) => `Favorite: ${id}`,
-  many: {
+  favorite: (id: string) => `Favorite: ${id}`,
+  bulk: {
     add: "Tags to add",
     remove: "Tags to remove",
   },

@@ -7,9 +7,9 @@ export const listingText = {
   tag: (name: string, n: number) => `${name} (${grouped(n)})`,
   anyType: "All types",
   active: { any: "All states", yes: "Running", no: "Stopped" },
-  favourites: "Favorites",
+  favorites: "Favorites",
   rows: (from: number, to: number, all: number) => `${grouped(from)}–${grouped(to)} of ${grouped(all)}`,
   page: (number: number) => `Page ${number}`,
   pager: { first: "first page", previous: "previous page", next: "next page", last: "last page" },
-  nothing: "No results",
+  noResults: "No results",
 } as const;

@@ -6,34 +6,34 @@ export const messagesText = {
   contains: "Search ID, key or payload",
   anyTime: "Any time",
   none: "No matching messages",
-  noneKept: "Delivered messages are not retained",
-  noneKeptHint:
+  notRetained: "Delivered messages are not retained",
+  notRetainedHint:
     "To inspect and resend delivered messages, enable retention under “keep” in the workflow settings.",
   settings: "Open settings",
   since: "Messages on this node go back to",
-  column: { at: "Received", id: "ID", key: "Key", payload: "Payload", state: "Status" },
+  column: { received: "Received", id: "ID", key: "Key", payload: "Payload", state: "Status" },
   open: (id: string) => `Open ${id}`,
   delivered: "processed by all sinks",
-  waits: (sinks: string) => `waiting for ${sinks}`,
-  older: "Load older",
-  again: {
+  waitingFor: (sinks: string) => `waiting for ${sinks}`,
+  loadOlder: "Load older",
+  resend: {
     open: "Resend messages",
     title: "Resend messages",
-    which: "Scope",
+    scope: "Scope",
     listed: "Listed only",
-    whole: "Include older",
-    what: (messages: number, contains: string | undefined) =>
+    includeOlder: "Include older",
+    summary: (messages: number, contains: string | undefined) =>
       contains === undefined
         ? `${plural(messages, "message")} will be processed by the current workflow version.`
         : `Of ${plural(messages, "message")}, those containing “${contains}” will be processed by the current workflow version.`,
     sinks: "Target sinks",
-    twice: "Sinks that already received these messages get them again as new messages.",
+    duplicatesHint: "Sinks that already received these messages get them again as new messages.",
     send: "Resend",
     stop: "Stop",
-    goOn: "Resend remaining",
+    resume: "Resend remaining",
     sent: (messages: number) => `${plural(messages, "message")} resent.`,
-    left: "The remaining messages were not sent.",
-    unsure: "The next 1,000 messages may or may not have been sent. The rest were not sent.",
+    incomplete: "The remaining messages were not sent.",
+    outcomeUnknown: "The next 1,000 messages may or may not have been sent. The rest were not sent.",
     moved: "The workflow has moved to another node, which does not have these messages.",
   },
 } as const;

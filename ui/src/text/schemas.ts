@@ -1,17 +1,18 @@
 /** Strings for the schema registry and a workflow's data governance settings. */
 export const schemaText = {
   title: "Schemas",
-  one: "schema",
-  none: "A schema defines the structure of messages. Workflows that reference it validate every message against it.",
+  singular: "schema",
+  emptyHint:
+    "A schema defines the structure of messages. Workflows that reference it validate every message against it.",
   register: "Create schema",
-  another: "New version",
+  newVersion: "New version",
   search: "Search by name",
   column: {
     name: "Name",
     version: "Version",
     compatibility: "Compatibility",
     owner: "Owner",
-    changed: "Updated",
+    updated: "Updated",
   },
   field: {
     name: "Name",
@@ -42,7 +43,7 @@ export const schemaText = {
   deleteTitle: (name: string) => `Delete schema ${name}?`,
   deleteText:
     "This permanently deletes the schema and all its versions. A schema that a workflow uses cannot be deleted.",
-  gone: (name: string) => `Deleted ${name}`,
+  deleted: (name: string) => `Deleted ${name}`,
 } as const;
 
 export const governanceText = {
@@ -50,7 +51,7 @@ export const governanceText = {
   hint: "Messages are validated against a schema before the first step.",
   type: "Schema type",
   unset: "None",
-  kept: "Schema registry",
+  registry: "Schema registry",
   name: "Registered schema",
   choose: "Select a schema",
   version: "Version",

@@ -7,9 +7,9 @@ export const unitText = {
   d: (value: number) => `${value} d`,
   ago: (span: string) => `${span} ago`,
   now: "now",
-  eachSecond: (rate: string) => `${rate} per second`,
+  perSecond: (rate: string) => `${rate} per second`,
   tableOn: (table: string, database: string) => `${table} on ${database}`,
-  all: (conditions: readonly string[]) => conditions.join(" and "),
+  joinConditions: (conditions: readonly string[]) => conditions.join(" and "),
   line: (number: number) => `(line ${number})`,
 } as const;
 
@@ -17,7 +17,7 @@ export const unitText = {
 export const timeText = {
   from: "From",
   until: "Until",
-  shape: "2026-11-25 03:04",
+  placeholder: "2026-11-25 03:04",
   hint: "A date, an RFC 3339 timestamp or Unix time in seconds",
-  wrong: "Invalid time. Use a format such as 2026-11-25 03:04 or 2026-11-25T03:04:05Z.",
+  invalid: "Invalid time. Use a format such as 2026-11-25 03:04 or 2026-11-25T03:04:05Z.",
 } as const;

@@ -2,15 +2,16 @@ import { plural } from "../format/numbers";
 
 /** Strings for the workflow list and detail pages. */
 export const workflowText = {
-  one: "workflow",
-  none: "A workflow reads messages from a source, optionally transforms them, and delivers them to sinks. Start from a template and customize it later.",
+  singular: "workflow",
+  emptyHint:
+    "A workflow reads messages from a source, optionally transforms them, and delivers them to sinks. Start from a template and customize it later.",
   create: "Create workflow",
   import: "Import",
   gallery: "Templates",
   galleryOpen: "Browse all templates",
   scratch: "From scratch",
   scratchHint: "Select a source, then add steps and sinks.",
-  begun: {
+  drafts: {
     title: "Unpublished drafts",
   },
   more: (id: string) => `More actions for ${id}`,
@@ -20,23 +21,23 @@ export const workflowText = {
     version: "Version",
     owner: "Node",
     rate: "In",
-    waiting: "Backlog",
-    changed: "Updated",
+    backlog: "Backlog",
+    updated: "Updated",
     by: (name: string) => `by ${name}`,
     actions: "Actions",
   },
   version: {
-    same: (version: number) => `v${version} live`,
-    other: (liveVersion: number, saved: number) => `v${liveVersion} live, v${saved} saved`,
-    idle: (saved: number) => `v${saved} saved, not live`,
+    live: (version: number) => `v${version} live`,
+    liveAndSaved: (liveVersion: number, saved: number) => `v${liveVersion} live, v${saved} saved`,
+    savedOnly: (saved: number) => `v${saved} saved, not live`,
   },
   template: {
     name: "Name",
-    go: "Create and start",
-    made: (id: string) => `Created and started ${id}`,
+    submit: "Create and start",
+    created: (id: string) => `Created and started ${id}`,
     notStarted: (id: string) => `${id} was created, but failed to start:`,
     open: "Open workflow",
-    copies: {
+    wizards: {
       databaseDatabase: {
         title: "Database → database",
         hint: "Replicate tables to another database: an initial snapshot, then change data capture (CDC).",
@@ -94,7 +95,7 @@ export const workflowText = {
     to: "Write to",
     kind: "Connector",
     host: "db.example.com, or a full URL",
-    asked: {
+    fieldLabels: {
       host: "Host",
       port: "Port",
       user: "User",
@@ -121,18 +122,18 @@ export const workflowText = {
     } as Readonly<Record<string, string>>,
     targetTables:
       "Each table is replicated to a target table with the same name. Missing tables are created.",
-    rest: "Other settings",
+    otherSettings: "Other settings",
     notBuilt: (kind: string) =>
       `This build does not include the ${kind} connector. See the manual for how to enable it.`,
     check: "Validate and start",
-    anyway: "Start anyway",
-    needs: {
+    startAnyway: "Start anyway",
+    checks: {
       source: "Source checks",
       sink: "Target checks",
     },
-    mend: "Fix these errors first",
-    asking: "Checking database prerequisites…",
-    known: "Ready to start. Review these warnings first",
+    fixErrors: "Fix these errors first",
+    checking: "Checking database prerequisites…",
+    reviewWarnings: "Ready to start. Review these warnings first",
     webhookFile: {
       title: "Webhook → file",
       hint: "Set a field on each JSON POST request and append it to a file.",
@@ -180,16 +181,16 @@ export const workflowText = {
     unknown: "The backlog size is currently unknown.",
     done: (id: string) => `Stopping ${id}`,
     drain: "Drain the backlog first",
-    drains:
+    drainHint:
       "There is no timeout, so an unreachable sink delays the stop. You can resume the workflow while it drains.",
-    goOn: "Resume",
+    resume: "Resume",
   },
   delete: {
     title: (id: string) => `Delete ${id}?`,
     text: "This permanently deletes the workflow and its versions. Its sources and sinks are kept.",
     running: "The workflow is still enabled. Stop it first.",
     discard: "Discard undelivered messages",
-    holds: (messages: number, dead: number) =>
+    undelivered: (messages: number, dead: number) =>
       `The workflow has ${plural(messages, "message")} and ${plural(dead, "dead letter")}. They will be permanently lost.`,
     done: (id: string) => `Deleted ${id}`,
   },
@@ -200,11 +201,11 @@ export const workflowText = {
       delete:
         "This permanently deletes the workflows and their versions. Sources and sinks are kept. Workflows that are enabled or have undelivered messages are skipped.",
     },
-    why: {
+    reasons: {
       started: "already started",
       stopped: "already stopped",
-      runs: "still enabled; stop first",
-      holds: "undelivered messages; delete individually to discard them",
+      enabled: "still enabled; stop first",
+      undelivered: "undelivered messages; delete individually to discard them",
     },
   },
   export: "Export",
@@ -215,8 +216,8 @@ export const workflowText = {
     text: "Bundle (JSON)",
     replace: "Overwrite existing resources with the same IDs",
     check: "Validate",
-    go: "Import",
-    fine: "The bundle is valid.",
+    submit: "Import",
+    valid: "The bundle is valid.",
     warnings: "The bundle can be imported, with warnings",
     problems: "Cannot import. Fix these errors first",
     syntax: "Invalid JSON",
@@ -225,7 +226,7 @@ export const workflowText = {
   tab: { live: "Live", messages: "Messages", versions: "Versions", text: "JSON" },
   facts: {
     title: "Status",
-    run: "Enabled",
+    enabled: "Enabled",
     yes: "yes",
     no: "no",
     saved: "Saved version",
@@ -240,13 +241,13 @@ export const workflowText = {
     reported: "Last report",
     in: "Messages in",
     buffered: "Buffered",
-    dead: "Open dead letters",
+    deadLetters: "Open dead letters",
   },
   sinks: {
     title: "Sinks",
     none: "Sink status appears once the workflow starts.",
     sink: "Sink",
-    waiting: "Backlog",
+    backlog: "Backlog",
     oldest: "Oldest",
     rate: "Out",
     delivered: "Delivered",
@@ -258,20 +259,20 @@ export const workflowText = {
     edges: "Edges",
     id: "Step",
     type: "Type",
-    what: "Description",
+    description: "Description",
     from: "From",
     to: "To",
     branch: "Branch",
     edge: "Edge",
-    leads: "Outputs",
-    promise: "Guarantee",
+    outputs: "Outputs",
+    guarantee: "Guarantee",
     noEdges: "No edges.",
   },
   versions: {
     version: "Version",
     author: "Author",
     message: "Description",
-    at: "Saved",
+    savedAt: "Saved",
     from: "From version",
     to: "To version",
     diff: "Changes",
@@ -293,11 +294,11 @@ export const workflowText = {
     label: "Workflow (JSON)",
     hint: "Excludes the enabled state and server-generated fields.",
     edit: "Edit JSON",
-    known: "Validation results for the saved version",
+    validation: "Validation results for the saved version",
   },
-  entry: {
+  endpoint: {
     title: "Send messages",
-    titleOf: (source: string) => `Send messages to ${source}`,
+    titleFor: (source: string) => `Send messages to ${source}`,
     url: "URL",
     path: "Path for gRPC calls",
     curl: "Using curl",

@@ -9,17 +9,17 @@ import { byReason, cancelBulkJob, dismissBulkJob, useBulkJobs, type BulkJob } fr
 
 /** A bulk job's progress and results. */
 export function BulkReport({ kind }: { kind: ResourceKind }) {
-  const order = useBulkJobs((orders) => orders[kind]);
-  if (!order) return null;
-  const { verb, ids, done, left, state, broken } = order;
+  const job = useBulkJobs((jobs) => jobs[kind]);
+  if (!job) return null;
+  const { verb, ids, done, unprocessed, state, error } = job;
   const isRunning = state === "running";
-  const dealtWith = done + left.length;
+  const processed = done + unprocessed.length;
   return (
     <Card withBorder p="sm" data-testid="report">
       <Stack gap={6}>
         <Group justify="space-between" gap="xs" wrap="nowrap" align="flex-start">
           <Text size="sm" fw={600} role="status">
-            {isRunning ? text.running(verb, dealtWith, ids.length, kind) : summary(order)}
+            {isRunning ? text.running(verb, processed, ids.length, kind) : summary(job)}
           </Text>
           {isRunning ? (
             <Button size="xs" variant="default" onClick={() => cancelBulkJob(kind)}>
@@ -36,25 +36,27 @@ export function BulkReport({ kind }: { kind: ResourceKind }) {
             </ActionIcon>
           )}
         </Group>
-        {isRunning && <Progress value={(dealtWith / ids.length) * 100} aria-label={text.progress} />}
-        {!isRunning && left.length > 0 && (
+        {isRunning && <Progress value={(processed / ids.length) * 100} aria-label={text.progress} />}
+        {!isRunning && unprocessed.length > 0 && (
           <List size="sm">
-            {byReason(left).map((group) => (
-              <List.Item key={`${group.came} ${group.why}`} style={{ overflowWrap: "anywhere" }}>
-                <ServerMessage>{text.left(group.came, group.ids.length, group.why)}</ServerMessage>{" "}
+            {byReason(unprocessed).map((group) => (
+              <List.Item key={`${group.status} ${group.reason}`} style={{ overflowWrap: "anywhere" }}>
+                <ServerMessage>
+                  {text.reasonGroup(group.status, group.ids.length, group.reason)}
+                </ServerMessage>{" "}
                 {text.names(group.ids)}
               </List.Item>
             ))}
           </List>
         )}
-        {broken && <ErrorAlert error={broken} />}
+        {error && <ErrorAlert error={error} />}
       </Stack>
     </Card>
   );
 }
 
-function summary({ verb, ids, done, left }: BulkJob): string {
-  const failed = left.filter(({ came }) => came === "failed").length;
-  const untouched = ids.length - done - left.length;
-  return text.report(verb, done, left.length - failed, failed, untouched);
+function summary({ verb, ids, done, unprocessed }: BulkJob): string {
+  const failed = unprocessed.filter(({ status }) => status === "failed").length;
+  const untouched = ids.length - done - unprocessed.length;
+  return text.report(verb, done, unprocessed.length - failed, failed, untouched);
 }

@@ -11,27 +11,29 @@ import { TagsField } from "../labels/TagsField";
 import type { BulkAction } from "./BulkToolbar";
 import { attempt, DONE, skipped } from "./outcome";
 
-const NOTHING: TagChange = { add: [], remove: [] };
+const NO_CHANGE: TagChange = { add: [], remove: [] };
 
 interface Props {
   kind: ResourceKind;
   /** The number of selected rows. */
   count: number;
   isBusy: boolean;
-  onBegin: (bulkAction: Pick<BulkAction, "verb" | "act">) => void;
+  onStart: (bulkAction: Pick<BulkAction, "verb" | "run">) => void;
 }
 
 /** Adds or removes tags in bulk. */
-export function BulkTagButton({ kind, count, isBusy, onBegin }: Props) {
+export function BulkTagButton({ kind, count, isBusy, onStart }: Props) {
   const [change, setChange] = useState<TagChange>();
   const can = useCan()("readTags");
   if (!can) return null;
-  const begin = ({ add, remove }: TagChange) => {
+  const start = ({ add, remove }: TagChange) => {
     setChange(undefined);
     if (add.length + remove.length === 0) return;
-    const act = (id: string) =>
-      attempt(async () => ((await changeTags(kind, id, { add, remove })) ? DONE : skipped(text.why.tagged)));
-    onBegin({ verb: text.verb.tag, act });
+    const run = (id: string) =>
+      attempt(async () =>
+        (await changeTags(kind, id, { add, remove })) ? DONE : skipped(text.reasons.alreadyTagged),
+      );
+    onStart({ verb: text.verb.tag, run });
   };
   return (
     <>
@@ -40,28 +42,28 @@ export function BulkTagButton({ kind, count, isBusy, onBegin }: Props) {
         size="xs"
         variant="default"
         loading={isBusy}
-        onClick={() => setChange(NOTHING)}
+        onClick={() => setChange(NO_CHANGE)}
       >
         {labelText.tags}
       </ActionButton>
       {change && (
         <FormDialog
-          title={text.tagsOf(count, kind)}
-          submit={text.verb.tag.do}
+          title={text.tagsTitle(count, kind)}
+          submit={text.verb.tag.label}
           pending={false}
-          onSubmit={() => begin(change)}
+          onSubmit={() => start(change)}
           onClose={() => setChange(undefined)}
         >
           <TagsField
             kind={kind}
-            label={labelText.many.add}
+            label={labelText.bulk.add}
             value={change.add}
             onChange={(add) => setChange({ ...change, add })}
-            isFirst
+            autoFocus
           />
           <TagsField
             kind={kind}
-            label={labelText.many.remove}
+            label={labelText.bulk.remove}
             value={change.remove}
             onChange={(remove) => setChange({ ...change, remove })}
           />

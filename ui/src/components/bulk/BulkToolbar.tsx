@@ -20,84 +20,89 @@ export interface BulkAction {
   readonly effect: string;
   /** Whether the action is destructive. */
   readonly danger?: boolean;
-  readonly act: (id: string) => Promise<Outcome>;
+  readonly run: (id: string) => Promise<Outcome>;
 }
 
 interface Props {
   kind: ResourceKind;
   bulkActions: readonly BulkAction[];
   /** The IDs on this page. */
-  here: readonly string[];
+  pageIds: readonly string[];
   /** The number of matches across all pages. */
   total: number;
-  narrow: ListFilter;
-  picked: SelectedIds;
-  pick: (picked: SelectedIds) => void;
+  filter: ListFilter;
+  selected: SelectedIds;
+  onSelect: (selected: SelectedIds) => void;
 }
 
 /** A list's bulk action toolbar. */
-export function BulkToolbar({ kind, bulkActions, here, total, narrow, picked, pick }: Props) {
+export function BulkToolbar({ kind, bulkActions, pageIds, total, filter, selected, onSelect }: Props) {
   const [pendingAction, setPendingAction] = useState<BulkAction>();
-  const isBusy = useBulkJobs((orders) => orders[kind]?.state === "running");
+  const isBusy = useBulkJobs((jobs) => jobs[kind]?.state === "running");
   const client = useQueryClient();
-  const all = useMutation({
-    mutationFn: () => matchingIds(kind, narrow),
-    onSuccess: (ids) => pick(new Set(ids)),
+  const selectAll = useMutation({
+    mutationFn: () => matchingIds(kind, filter),
+    onSuccess: (ids) => onSelect(new Set(ids)),
   });
-  const begin = async ({ verb, act }: Pick<BulkAction, "verb" | "act">) => {
+  const start = async ({ verb, run }: Pick<BulkAction, "verb" | "run">) => {
     setPendingAction(undefined);
-    pick(NONE);
-    await runBulkJob(kind, verb, [...picked], act);
+    onSelect(NONE);
+    await runBulkJob(kind, verb, [...selected], run);
     for (const key of [kind, "workflow", "tags"]) await client.invalidateQueries({ queryKey: [key] });
   };
-  const hasMore = here.every((id) => picked.has(id)) && picked.size < total;
+  const hasMore = pageIds.every((id) => selected.has(id)) && selected.size < total;
   return (
     <>
       <SelectionBar
-        picked={picked}
-        here={here}
-        pick={pick}
+        selected={selected}
+        pageIds={pageIds}
+        onSelect={onSelect}
         more={
           hasMore && (
-            <Button variant="subtle" size="compact-sm" loading={all.isPending} onClick={() => all.mutate()}>
-              {text.all(total, Object.keys(narrow).length > 0)}
+            <Button
+              variant="subtle"
+              size="compact-sm"
+              loading={selectAll.isPending}
+              onClick={() => selectAll.mutate()}
+            >
+              {text.selectAll(total, Object.keys(filter).length > 0)}
             </Button>
           )
         }
       >
-        {picked.size > 0 &&
+        {selected.size > 0 &&
           bulkActions.map((bulkAction) => (
             <ActionButton
-              key={bulkAction.verb.do}
+              key={bulkAction.verb.label}
               operation={bulkAction.operation}
               size="xs"
               loading={isBusy}
               {...(bulkAction.danger ? { variant: "light", color: "red" } : { variant: "default" })}
               onClick={() => setPendingAction(bulkAction)}
             >
-              {bulkAction.verb.do}
+              {bulkAction.verb.label}
             </ActionButton>
           ))}
-        {picked.size > 0 && (
+        {selected.size > 0 && (
           <BulkTagButton
             kind={kind}
-            count={picked.size}
+            count={selected.size}
             isBusy={isBusy}
-            onBegin={(bulkAction) => void begin(bulkAction)}
+            onStart={(bulkAction) => void start(bulkAction)}
           />
         )}
       </SelectionBar>
-      {all.error && <ErrorAlert error={all.error} />}
+      {selectAll.error && <ErrorAlert error={selectAll.error} />}
       {pendingAction && (
         <Confirm
-          title={text.title(pendingAction.verb, picked.size, kind)}
-          submit={pendingAction.verb.do}
+          title={text.title(pendingAction.verb, selected.size, kind)}
+          submit={pendingAction.verb.label}
           danger={pendingAction.danger ?? false}
-          onConfirm={() => void begin(pendingAction)}
+          onConfirm={() => void start(pendingAction)}
           onClose={() => setPendingAction(undefined)}
         >
           <Text size="sm" fw={600} style={{ overflowWrap: "anywhere" }}>
-            {text.names([...picked])}
+            {text.names([...selected])}
           </Text>
           <Text size="sm">{pendingAction.effect}</Text>
         </Confirm>

@@ -15,14 +15,14 @@ test("D16: limits concurrency and reports every item", async () => {
     most = Math.max(most, (now += 1));
     await turn();
     now -= 1;
-    if (id === "w3" || id === "w4") return { came: "skipped", why: "stopped already" };
-    return id === "w5" ? { came: "failed", why: "no room" } : { came: "done" };
+    if (id === "w3" || id === "w4") return { status: "skipped", reason: "stopped already" };
+    return id === "w5" ? { status: "failed", reason: "no room" } : { status: "done" };
   });
   expect(most).toBe(CONCURRENCY);
   expect(job()).toMatchObject({ state: "ended", done: 17 });
-  expect(byReason(job()?.left ?? [])).toEqual([
-    { came: "skipped", why: "stopped already", ids: ["w3", "w4"] },
-    { came: "failed", why: "no room", ids: ["w5"] },
+  expect(byReason(job()?.unprocessed ?? [])).toEqual([
+    { status: "skipped", reason: "stopped already", ids: ["w3", "w4"] },
+    { status: "failed", reason: "no room", ids: ["w5"] },
   ]);
 });
 
@@ -32,7 +32,7 @@ test("D16: a canceled job finishes requests in flight and starts no more", async
     requestedIds.push(id);
     await turn();
     if (id === "w5") cancelBulkJob("workflows");
-    return { came: "done" };
+    return { status: "done" };
   });
   expect(job()?.state).toBe("cancelled");
   expect(job()?.done).toBe(requestedIds.length);
@@ -47,14 +47,14 @@ test("aborts when the node is unreachable", async () => {
     throw Problem.unreachable();
   });
   expect(requestCount).toBe(CONCURRENCY);
-  expect(job()).toMatchObject({ state: "cancelled", done: 0, broken: { status: 0 } });
+  expect(job()).toMatchObject({ state: "cancelled", done: 0, error: { status: 0 } });
 });
 
 test("jobs for different lists are independent", async () => {
   await Promise.all([
-    runBulkJob("sources", verb.test, ["a", "b"], () => Promise.resolve({ came: "done" })),
-    runBulkJob("sinks", verb.delete, ["c"], () => Promise.resolve({ came: "skipped", why: "used" })),
+    runBulkJob("sources", verb.test, ["a", "b"], () => Promise.resolve({ status: "done" })),
+    runBulkJob("sinks", verb.delete, ["c"], () => Promise.resolve({ status: "skipped", reason: "used" })),
   ]);
-  expect(useBulkJobs.getState().sources).toMatchObject({ verb: verb.test, done: 2, left: [] });
-  expect(useBulkJobs.getState().sinks).toMatchObject({ done: 0, left: [{ id: "c", why: "used" }] });
+  expect(useBulkJobs.getState().sources).toMatchObject({ verb: verb.test, done: 2, unprocessed: [] });
+  expect(useBulkJobs.getState().sinks).toMatchObject({ done: 0, unprocessed: [{ id: "c", reason: "used" }] });
 });

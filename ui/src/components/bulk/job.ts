@@ -18,10 +18,10 @@ export interface BulkJob {
   /** The target IDs. */
   readonly ids: readonly string[];
   readonly done: number;
-  readonly left: readonly UnprocessedItem[];
+  readonly unprocessed: readonly UnprocessedItem[];
   readonly state: "running" | "ended" | "cancelled";
   /** Why the job was aborted. */
-  readonly broken?: Problem;
+  readonly error?: Problem;
 }
 
 /** Each list's latest bulk job. It keeps running across navigation. */
@@ -33,7 +33,7 @@ export const useBulkJobs = create<Readonly<Record<ResourceKind, BulkJob | undefi
 
 /** Cancels the job. Requests in flight still complete. */
 export const cancelBulkJob = (kind: ResourceKind) =>
-  useBulkJobs.setState(({ [kind]: order }) => ({ [kind]: order && { ...order, state: "cancelled" } }));
+  useBulkJobs.setState(({ [kind]: job }) => ({ [kind]: job && { ...job, state: "cancelled" } }));
 
 export const dismissBulkJob = (kind: ResourceKind) => useBulkJobs.setState({ [kind]: undefined });
 
@@ -42,33 +42,35 @@ export async function runBulkJob(
   kind: ResourceKind,
   verb: Verb,
   ids: readonly string[],
-  act: (id: string) => Promise<Outcome>,
+  run: (id: string) => Promise<Outcome>,
 ): Promise<void> {
-  useBulkJobs.setState({ [kind]: { verb, ids, done: 0, left: [], state: "running" } });
-  const waiting = ids.values();
+  useBulkJobs.setState({ [kind]: { verb, ids, done: 0, unprocessed: [], state: "running" } });
+  const queue = ids.values();
   const currentJob = () => {
-    const order = useBulkJobs.getState()[kind];
+    const job = useBulkJobs.getState()[kind];
     // Late results must not count toward the next job.
-    return order?.ids === ids ? order : undefined;
+    return job?.ids === ids ? job : undefined;
   };
-  const update = (change: (order: BulkJob) => Partial<BulkJob>) => {
-    const order = currentJob();
-    if (order) useBulkJobs.setState({ [kind]: { ...order, ...change(order) } });
+  const update = (change: (job: BulkJob) => Partial<BulkJob>) => {
+    const current = currentJob();
+    if (current) useBulkJobs.setState({ [kind]: { ...current, ...change(current) } });
   };
-  const work = async () => {
-    for (const id of waiting) {
-      const outcome = await act(id);
-      update(({ done, left }) =>
-        outcome.came === "done" ? { done: done + 1 } : { left: [...left, { id, ...outcome }] },
+  const worker = async () => {
+    for (const id of queue) {
+      const outcome = await run(id);
+      update(({ done, unprocessed }) =>
+        outcome.status === "done"
+          ? { done: done + 1 }
+          : { unprocessed: [...unprocessed, { id, ...outcome }] },
       );
       if (currentJob()?.state !== "running") return;
     }
   };
   try {
-    await Promise.all(Array.from({ length: CONCURRENCY }, work));
+    await Promise.all(Array.from({ length: CONCURRENCY }, worker));
     update(({ state }) => ({ state: state === "running" ? "ended" : state }));
   } catch (error) {
-    update(() => ({ state: "cancelled", broken: asProblem(error) }));
+    update(() => ({ state: "cancelled", error: asProblem(error) }));
   }
 }
 
@@ -78,11 +80,11 @@ export interface ReasonGroup extends SkippedOrFailed {
 }
 
 /** Groups skipped and failed items by reason. */
-export function byReason(left: readonly UnprocessedItem[]): readonly ReasonGroup[] {
+export function byReason(unprocessed: readonly UnprocessedItem[]): readonly ReasonGroup[] {
   const groups = new Map<string, SkippedOrFailed & { ids: string[] }>();
-  for (const { id, came, why } of left) {
-    const key = `${came} ${why}`;
-    const group = groups.get(key) ?? { came, why, ids: [] };
+  for (const { id, status, reason } of unprocessed) {
+    const key = `${status} ${reason}`;
+    const group = groups.get(key) ?? { status, reason, ids: [] };
     group.ids.push(id);
     groups.set(key, group);
   }

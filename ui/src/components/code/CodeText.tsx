@@ -7,9 +7,9 @@ export interface CodeTextProps {
   /** The initial text. Change `key` to load a different one. */
   readonly initial: string;
   readonly readOnly?: boolean;
-  readonly focused?: boolean;
+  readonly autoFocus?: boolean;
   /** A range to select and scroll into view. */
-  readonly marked?: { readonly from: number; readonly to: number } | undefined;
+  readonly selection?: { readonly from: number; readonly to: number } | undefined;
   readonly onChange?: (text: string) => void;
 }
 

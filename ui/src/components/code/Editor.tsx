@@ -21,13 +21,13 @@ export function Editor({
   label,
   initial,
   readOnly = false,
-  focused = false,
-  marked,
+  autoFocus = false,
+  selection,
   onChange,
 }: CodeTextProps) {
   const containerRef = useRef<HTMLDivElement>(null);
   const initialRef = useRef(initial);
-  const shown = useRef<EditorView>(undefined);
+  const viewRef = useRef<EditorView>(undefined);
   const onChangeRef = useRef(onChange);
   useEffect(() => {
     onChangeRef.current = onChange;
@@ -52,14 +52,17 @@ export function Editor({
         }),
       ]),
     });
-    if (focused) view.focus();
-    shown.current = view;
+    if (autoFocus) view.focus();
+    viewRef.current = view;
     return () => view.destroy();
-  }, [label, readOnly, focused]);
+  }, [label, readOnly, autoFocus]);
   useEffect(() => {
-    if (!marked) return;
-    shown.current?.dispatch({ selection: { anchor: marked.from, head: marked.to }, scrollIntoView: true });
-    shown.current?.focus();
-  }, [marked]);
+    if (!selection) return;
+    viewRef.current?.dispatch({
+      selection: { anchor: selection.from, head: selection.to },
+      scrollIntoView: true,
+    });
+    viewRef.current?.focus();
+  }, [selection]);
   return <div ref={containerRef} className="code" />;
 }

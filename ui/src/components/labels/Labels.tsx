@@ -23,7 +23,7 @@ export function Labels({ kind, id, document }: Props) {
   return (
     <Group gap="xs">
       <Star kind={kind} id={id} />
-      <Tags kind={kind} of={document} />
+      <Tags kind={kind} resource={document} />
       <ActionButton
         operation={SAVE_OPERATIONS[kind]}
         variant="subtle"

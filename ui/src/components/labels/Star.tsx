@@ -12,9 +12,9 @@ import { ErrorAlert } from "../ErrorAlert";
 export const Star = memo(function Star({ kind, id }: { kind: ResourceKind; id: string }) {
   const can = useCan()("readFavourites");
   const client = useQueryClient();
-  const { data: favourites } = useQuery({ ...favoritesQuery, enabled: can });
-  const isOn = favourites?.[kind].includes(id) ?? false;
-  const mark = useMutation({
+  const { data: favorites } = useQuery({ ...favoritesQuery, enabled: can });
+  const isOn = favorites?.[kind].includes(id) ?? false;
+  const toggle = useMutation({
     mutationFn: (on: boolean) => setFavorite(kind, id, on),
     onSuccess: async () => {
       for (const queryKey of [favoritesQuery.queryKey, [kind]]) await client.invalidateQueries({ queryKey });
@@ -31,13 +31,13 @@ export const Star = memo(function Star({ kind, id }: { kind: ResourceKind; id: s
         size="compact-sm"
         px={5}
         flex="none"
-        aria-label={text.favourite(id)}
+        aria-label={text.favorite(id)}
         aria-pressed={isOn}
-        onClick={() => mark.mutate(!isOn)}
+        onClick={() => toggle.mutate(!isOn)}
       >
         {isOn ? <IconStarFilled size={16} aria-hidden /> : <IconStar size={16} aria-hidden />}
       </ActionButton>
-      {mark.error && <ErrorAlert error={mark.error} />}
+      {toggle.error && <ErrorAlert error={toggle.error} />}
     </>
   );
 });

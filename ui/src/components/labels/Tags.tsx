@@ -13,29 +13,29 @@ type Props = BadgeProps &
 
 const Chip = createLink((props: Props) => <Badge component="a" {...props} />);
 
-/** A resource's tags. Each links to the list filtered by that tag, keeping the filters in `within`. */
+/** A resource's tags. Each links to the list filtered by that tag, keeping the current `filters`. */
 export const Tags = memo(function Tags({
   kind,
-  of,
-  within = {},
-  most = Infinity,
+  resource,
+  filters = {},
+  limit = Infinity,
 }: {
   kind: ResourceKind;
-  of: object;
-  within?: FilterSearch;
+  resource: object;
+  filters?: FilterSearch;
   /** Maximum tags shown. */
-  most?: number;
+  limit?: number;
 }) {
   const can = useCan()("readTags");
-  const tags = tagsOf(of);
+  const tags = tagsOf(resource);
   if (!can || tags.length === 0) return null;
   return (
     <Group gap={4} role="group" aria-label={text.tags}>
-      {tags.slice(0, most).map((tag) => (
+      {tags.slice(0, limit).map((tag) => (
         <Chip
           key={tag}
           to={`/${kind}`}
-          search={{ ...omit(within, "page"), tag }}
+          search={{ ...omit(filters, "page"), tag }}
           variant="default"
           h={24}
           fz="xs"
@@ -47,9 +47,9 @@ export const Tags = memo(function Tags({
           {tag}
         </Chip>
       ))}
-      {tags.length > most && (
+      {tags.length > limit && (
         <Text size="xs" c="dimmed">
-          {text.more(tags.length - most)}
+          {text.more(tags.length - limit)}
         </Text>
       )}
     </Group>

@@ -37,7 +37,7 @@ export function TagsDialog({ kind, id, document, onClose }: Props) {
       onSubmit={() => save.mutate()}
       onClose={onClose}
     >
-      <TagsField kind={kind} label={text.tags} value={tags} onChange={setTags} isFirst />
+      <TagsField kind={kind} label={text.tags} value={tags} onChange={setTags} autoFocus />
       {save.error && <ErrorAlert error={save.error} />}
     </FormDialog>
   );

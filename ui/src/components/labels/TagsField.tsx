@@ -12,11 +12,11 @@ interface Props {
   value: readonly string[];
   onChange: (tags: string[]) => void;
   /** Focused when its dialog opens. */
-  isFirst?: boolean;
+  autoFocus?: boolean;
 }
 
 /** A tag input that suggests existing tags. */
-export function TagsField({ kind, label, value, onChange, isFirst = false }: Props) {
+export function TagsField({ kind, label, value, onChange, autoFocus = false }: Props) {
   const { data: tags } = useQuery(tagsQuery);
   const [isOpen, setOpen] = useState(false);
   return (
@@ -35,7 +35,7 @@ export function TagsField({ kind, label, value, onChange, isFirst = false }: Pro
       onDropdownClose={() => setOpen(false)}
       openOnFocus={false}
       onClick={() => setOpen(true)}
-      data-autofocus={isFirst || undefined}
+      data-autofocus={autoFocus || undefined}
       maxTags={TAGS_MAX}
       maxLength={TAG_LENGTH}
       // Tags are case-sensitive.

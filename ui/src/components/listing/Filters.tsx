@@ -13,16 +13,16 @@ import { listingText as text } from "../../text/listing";
 interface Props {
   kind: ResourceKind;
   search: FilterSearch;
-  go: (next: FilterSearch) => void;
+  onChange: (next: FilterSearch) => void;
 }
 
 /** A list's filter controls. */
-export function Filters({ kind, search, go }: Props) {
+export function Filters({ kind, search, onChange }: Props) {
   // A node that does not support tags does not support the other filters either.
   const can = useCan()("readTags");
-  const isNarrow = Object.keys(omit(search, "page", "search")).length > 0;
+  const isFiltered = Object.keys(omit(search, "page", "search")).length > 0;
   const set = (name: keyof FilterSearch, change: FilterSearch) =>
-    go({ ...omit(search, "page", name), ...change });
+    onChange({ ...omit(search, "page", name), ...change });
   return (
     <Group gap="sm" role="search">
       <SearchBox
@@ -32,7 +32,7 @@ export function Filters({ kind, search, go }: Props) {
       />
       {can && (
         <>
-          <TagSelect kind={kind} chosen={search.tag} onChange={(tag) => set("tag", tag ? { tag } : {})} />
+          <TagSelect kind={kind} value={search.tag} onChange={(tag) => set("tag", tag ? { tag } : {})} />
           {kind === "workflows" ? (
             <Choice
               label={text.active.any}
@@ -40,25 +40,25 @@ export function Filters({ kind, search, go }: Props) {
                 { value: "true", label: text.active.yes },
                 { value: "false", label: text.active.no },
               ]}
-              chosen={search.active?.toString()}
+              value={search.active?.toString()}
               onChange={(active) => set("active", active ? { active: active === "true" } : {})}
             />
           ) : (
             <TypeSelect
               kind={kind}
-              chosen={search.type}
+              value={search.type}
               onChange={(type) => set("type", type ? { type } : {})}
             />
           )}
           <Switch
-            label={text.favourites}
+            label={text.favorites}
             checked={search.favourite ?? false}
             onChange={(event) => set("favourite", event.currentTarget.checked ? { favourite: true } : {})}
           />
         </>
       )}
-      {isNarrow && (
-        <Button variant="subtle" size="compact-sm" onClick={() => go({})}>
+      {isFiltered && (
+        <Button variant="subtle" size="compact-sm" onClick={() => onChange({})}>
           {base.state.clear}
         </Button>
       )}
@@ -66,48 +66,48 @@ export function Filters({ kind, search, go }: Props) {
   );
 }
 
-interface Chosen {
-  chosen: string | undefined;
+interface SelectProps {
+  value: string | undefined;
   onChange: (next: string | null) => void;
 }
 
-function TagSelect({ kind, ...chosen }: Chosen & { kind: ResourceKind }) {
+function TagSelect({ kind, ...props }: SelectProps & { kind: ResourceKind }) {
   const { data: tags } = useQuery(tagsQuery);
   const tagOptions = Object.entries(tags?.[kind] ?? {}).map(([value, n]) => ({
     value,
     label: text.tag(value, n),
   }));
-  if (tagOptions.length === 0 && chosen.chosen === undefined) return null;
-  return <Choice label={text.anyTag} data={tagOptions} {...chosen} />;
+  if (tagOptions.length === 0 && props.value === undefined) return null;
+  return <Choice label={text.anyTag} data={tagOptions} {...props} />;
 }
 
-function TypeSelect({ kind, ...chosen }: Chosen & { kind: ResourceKind }) {
+function TypeSelect({ kind, ...props }: SelectProps & { kind: ResourceKind }) {
   const { data: connectors } = useQuery(connectorsQuery);
   const matchingConnectors = connectors?.filter(({ direction }) => `${direction}s` === kind) ?? [];
   const data = matchingConnectors.map(({ type, title }) => ({ value: type, label: title }));
-  return <Choice label={text.anyType} data={data} {...chosen} />;
+  return <Choice label={text.anyType} data={data} {...props} />;
 }
 
 /** A single-select filter. The selected value is shown even if nothing matches it. */
 function Choice({
   label,
   data,
-  chosen,
+  value: selected,
   onChange,
-}: Chosen & { label: string; data: { value: string; label: string }[] }) {
-  const isKnown = chosen === undefined || data.some(({ value }) => value === chosen);
-  const all = isKnown ? data : [...data, { value: chosen, label: chosen }];
+}: SelectProps & { label: string; data: { value: string; label: string }[] }) {
+  const isKnown = selected === undefined || data.some(({ value }) => value === selected);
+  const all = isKnown ? data : [...data, { value: selected, label: selected }];
   return (
     <Select
       aria-label={label}
       placeholder={label}
-      data={all.toSorted((one, other) => one.label.localeCompare(other.label))}
-      value={chosen ?? null}
+      data={all.toSorted((a, b) => a.label.localeCompare(b.label))}
+      value={selected ?? null}
       onChange={onChange}
       searchable
       clearable
       clearButtonProps={{ "aria-label": label }}
-      nothingFoundMessage={text.nothing}
+      nothingFoundMessage={text.noResults}
       w={{ base: "calc(50% - 6px)", xs: 170 }}
     />
   );

@@ -21,25 +21,25 @@ interface Props<Row> {
   query: UseQueryResult<{ data: Row[]; total: number }>;
   /** The bulk actions. */
   bulkActions: readonly BulkAction[];
-  rows: (rows: readonly Row[], picked: SelectedIds, pick: (picked: SelectedIds) => void) => ReactNode;
+  rows: (rows: readonly Row[], selected: SelectedIds, onSelect: (selected: SelectedIds) => void) => ReactNode;
   /** The empty state when there are no items at all. */
-  none: ReactNode;
+  emptyState: ReactNode;
   /** Content above the rows. */
   children?: ReactNode;
 }
 
 /** A searchable list with row selection and bulk actions. */
 export function Listing<Row extends { id: string }>(props: Props<Row>) {
-  const { kind, search, query, bulkActions, rows, none, children } = props;
+  const { kind, search, query, bulkActions, rows, emptyState, children } = props;
   const navigate = useNavigate();
-  const narrow = omit(search, "page");
-  const isNarrow = Object.keys(narrow).length > 0;
-  const { data: count } = useQuery({ ...countQuery(kind), enabled: isNarrow });
-  const [picked, pick] = useSelectedIds(JSON.stringify(narrow));
-  const go = (next: FilterSearch) => void navigate({ to: `/${kind}`, search: next, replace: true });
+  const filter = omit(search, "page");
+  const isFiltered = Object.keys(filter).length > 0;
+  const { data: count } = useQuery({ ...countQuery(kind), enabled: isFiltered });
+  const [selected, onSelect] = useSelectedIds(JSON.stringify(filter));
+  const updateSearch = (next: FilterSearch) => void navigate({ to: `/${kind}`, search: next, replace: true });
   return (
     <>
-      <Filters kind={kind} search={search} go={go} />
+      <Filters kind={kind} search={search} onChange={updateSearch} />
       {children}
       <BulkReport kind={kind} />
       <Loaded query={query}>
@@ -50,27 +50,27 @@ export function Listing<Row extends { id: string }>(props: Props<Row>) {
                 <BulkToolbar
                   kind={kind}
                   bulkActions={bulkActions}
-                  here={data.map(({ id }) => id)}
+                  pageIds={data.map(({ id }) => id)}
                   total={total}
-                  narrow={narrow}
-                  picked={picked}
-                  pick={pick}
+                  filter={filter}
+                  selected={selected}
+                  onSelect={onSelect}
                 />
-                {rows(data, picked, pick)}
+                {rows(data, selected, onSelect)}
                 <Pages
                   total={total}
                   page={search.page}
-                  onChange={(page) => go(page === undefined ? narrow : { ...narrow, page })}
+                  onChange={(page) => updateSearch(page === undefined ? filter : { ...filter, page })}
                 />
               </>
             );
           }
-          if (!isNarrow && search.page === undefined) return none;
+          if (!isFiltered && search.page === undefined) return emptyState;
           return (
             <Empty
-              title={base.state.noneMatches(grouped(count))}
+              title={base.state.noMatches(grouped(count))}
               action={
-                <Button variant="default" onClick={() => go({})}>
+                <Button variant="default" onClick={() => updateSearch({})}>
                   {base.state.clear}
                 </Button>
               }

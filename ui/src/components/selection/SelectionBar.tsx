@@ -5,10 +5,10 @@ import type { Column } from "../StackTable";
 import { NONE, toggled, type SelectedIds } from "./selectedIds";
 
 interface Props {
-  picked: SelectedIds;
+  selected: SelectedIds;
   /** The IDs of the selectable rows on this page. */
-  here: readonly string[];
-  pick: (picked: SelectedIds) => void;
+  pageIds: readonly string[];
+  onSelect: (selected: SelectedIds) => void;
   /** Additional selection controls. */
   more?: ReactNode;
   /** Actions on the selection. */
@@ -16,25 +16,25 @@ interface Props {
 }
 
 /** The bar above a list: selects the page, and shows the total and visible selection counts. */
-export function SelectionBar({ picked, here, pick, more, children }: Props) {
-  const onPage = here.filter((name) => picked.has(name)).length;
-  const whole = here.length > 0 && onPage === here.length;
+export function SelectionBar({ selected, pageIds, onSelect, more, children }: Props) {
+  const onPage = pageIds.filter((name) => selected.has(name)).length;
+  const isPageSelected = pageIds.length > 0 && onPage === pageIds.length;
   return (
     <Group gap="xs" mih={34}>
       <Checkbox
         size="md"
         styles={{ label: { fontSize: "var(--mantine-font-size-sm)" } }}
-        label={strings.here(here.length)}
-        checked={whole}
-        indeterminate={onPage > 0 && !whole}
-        onChange={() => pick(toggled(picked, here, !whole))}
+        label={strings.selectPage(pageIds.length)}
+        checked={isPageSelected}
+        indeterminate={onPage > 0 && !isPageSelected}
+        onChange={() => onSelect(toggled(selected, pageIds, !isPageSelected))}
       />
-      {picked.size > 0 && (
+      {selected.size > 0 && (
         <>
           <Text size="sm" role="status">
-            {strings.selected(picked.size, onPage)}
+            {strings.selected(selected.size, onPage)}
           </Text>
-          <Button variant="subtle" size="compact-sm" onClick={() => pick(NONE)}>
+          <Button variant="subtle" size="compact-sm" onClick={() => onSelect(NONE)}>
             {strings.clear}
           </Button>
         </>
@@ -49,28 +49,28 @@ export function SelectionBar({ picked, here, pick, more, children }: Props) {
 
 /** The checkbox column. */
 export function checkboxColumn<T>({
-  nameOf,
-  picked,
-  pick,
-  isFixed,
+  idOf,
+  selected,
+  onSelect,
+  isDisabled,
 }: {
-  nameOf: (row: T) => string;
-  picked: SelectedIds;
-  pick: (picked: SelectedIds) => void;
+  idOf: (row: T) => string;
+  selected: SelectedIds;
+  onSelect: (selected: SelectedIds) => void;
   /** Whether a row cannot be selected. */
-  isFixed?: (row: T) => boolean;
+  isDisabled?: (row: T) => boolean;
 }): Column<T> {
   return {
     key: "select",
     label: strings.column,
-    quiet: true,
+    hideHeader: true,
     width: 44,
     cell: (row) => (
       <Checkbox
-        aria-label={strings.one(nameOf(row))}
-        checked={picked.has(nameOf(row))}
-        disabled={isFixed?.(row) ?? false}
-        onChange={(event) => pick(toggled(picked, [nameOf(row)], event.currentTarget.checked))}
+        aria-label={strings.selectRow(idOf(row))}
+        checked={selected.has(idOf(row))}
+        disabled={isDisabled?.(row) ?? false}
+        onChange={(event) => onSelect(toggled(selected, [idOf(row)], event.currentTarget.checked))}
         size="md"
       />
     ),

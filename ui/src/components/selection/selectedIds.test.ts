@@ -20,5 +20,5 @@ test("D16: changing the filter clears the selection permanently", () => {
 test("D16: the page checkbox selects only that page", () => {
   expect(toggled(names("a/1"), ["a/2", "b/7"], true)).toEqual(names("a/1", "a/2", "b/7"));
   expect(toggled(names("a/1", "a/2"), ["a/1"], false)).toEqual(names("a/2"));
-  expect(selectionText.here(50)).toBe("Select all 50 on this page");
+  expect(selectionText.selectPage(50)).toBe("Select all 50 on this page");
 });

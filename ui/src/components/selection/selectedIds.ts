@@ -6,9 +6,9 @@ export type SelectedIds = ReadonlySet<string>;
 export const NONE: SelectedIds = new Set();
 
 /** Adds or removes IDs. */
-export function toggled(picked: SelectedIds, names: readonly string[], on: boolean): SelectedIds {
-  const next = new Set(picked);
-  for (const name of names) {
+export function toggled(selected: SelectedIds, ids: readonly string[], on: boolean): SelectedIds {
+  const next = new Set(selected);
+  for (const name of ids) {
     if (on) next.add(name);
     else next.delete(name);
   }
@@ -16,9 +16,9 @@ export function toggled(picked: SelectedIds, names: readonly string[], on: boole
 }
 
 /** A list's selection state. It resets when the filter changes. */
-export function useSelectedIds(filter: string): [SelectedIds, (picked: SelectedIds) => void] {
-  const [selection, setSelection] = useState({ filter, picked: NONE });
-  if (selection.filter !== filter) setSelection({ filter, picked: NONE });
-  const picked = selection.filter === filter ? selection.picked : NONE;
-  return [picked, (next) => setSelection({ filter, picked: next })];
+export function useSelectedIds(filter: string): [SelectedIds, (selected: SelectedIds) => void] {
+  const [selection, setSelection] = useState({ filter, ids: NONE });
+  if (selection.filter !== filter) setSelection({ filter, ids: NONE });
+  const ids = selection.filter === filter ? selection.ids : NONE;
+  return [ids, (next) => setSelection({ filter, ids: next })];
 }

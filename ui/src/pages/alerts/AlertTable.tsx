@@ -7,22 +7,22 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
-import { Ago, At } from "../../components/Time";
+import { Ago, Timestamp } from "../../components/Time";
 import { alertsText as strings } from "../../text/alerts";
 
 /** Node-level alert kinds. All others refer to a workflow. */
-const OF_NODES: readonly Alert["kind"][] = ["disk", "quota", "node_gone", "certificate"];
+const NODE_ALERT_KINDS: readonly Alert["kind"][] = ["disk", "quota", "node_gone", "certificate"];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   const client = useQueryClient();
   const can = useCan();
   const change = useMutation({
-    mutationFn: ({ id, time }: { id: string; time?: string }) =>
-      time === undefined ? unsilence(id) : silence(id, time),
+    mutationFn: ({ id, duration }: { id: string; duration?: string }) =>
+      duration === undefined ? unsilence(id) : silence(id, duration),
     onSuccess: () => client.invalidateQueries({ queryKey: alertsQuery.queryKey }),
   });
   const columns: Column<Alert>[] = [
-    { key: "what", label: strings.columns.what, cell: (alert) => <What alert={alert} /> },
+    { key: "what", label: strings.columns.alert, cell: (alert) => <AlertLink alert={alert} /> },
     {
       key: "since",
       label: strings.columns.since,
@@ -33,20 +33,20 @@ export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
       key: "state",
       label: strings.columns.state,
       width: 260,
-      plain: true,
+      hideLabel: true,
       cell: (alert) => <State alert={alert} />,
     },
     {
       key: "actions",
       label: strings.columns.actions,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       width: 140,
       cell: (alert) =>
         can("silenceAlert") && (
           <Actions
             alert={alert}
-            onChange={(time) => change.mutate({ id: alert.id, ...(time && { time }) })}
+            onChange={(duration) => change.mutate({ id: alert.id, ...(duration && { duration }) })}
           />
         ),
     },
@@ -59,8 +59,8 @@ export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   );
 }
 
-function What({ alert }: { alert: Alert }) {
-  if (OF_NODES.includes(alert.kind))
+function AlertLink({ alert }: { alert: Alert }) {
+  if (NODE_ALERT_KINDS.includes(alert.kind))
     return (
       <LinkAnchor to="/cluster">
         <ServerMessage>{alert.text}</ServerMessage>
@@ -79,40 +79,45 @@ function State({ alert }: { alert: Alert }) {
   return (
     <Group gap="xs">
       {alert.solved_ms == null ? (
-        <Badge color="red">{strings.lasts}</Badge>
+        <Badge color="red">{strings.firing}</Badge>
       ) : (
         <>
-          <Badge color="gray">{strings.over}</Badge>
+          <Badge color="gray">{strings.resolved}</Badge>
           <Ago ms={alert.solved_ms} />
         </>
       )}
       {until != null && until > now && (
         <Text size="sm" c="dimmed">
-          {strings.silent} <At ms={until} />
+          {strings.silencedUntil} <Timestamp ms={until} />
         </Text>
       )}
     </Group>
   );
 }
 
-function Actions({ alert, onChange }: { alert: Alert; onChange: (time?: string) => void }) {
+function Actions({ alert, onChange }: { alert: Alert; onChange: (duration?: string) => void }) {
   const now = useNow();
   if ((alert.silenced_until_ms ?? 0) > now)
     return (
-      <Button size="xs" variant="default" aria-label={strings.speakOf(alert.id)} onClick={() => onChange()}>
-        {strings.speak}
+      <Button
+        size="xs"
+        variant="default"
+        aria-label={strings.unsilenceLabel(alert.id)}
+        onClick={() => onChange()}
+      >
+        {strings.unsilence}
       </Button>
     );
   return (
     <Menu position="bottom-end">
       <Menu.Target>
-        <Button size="xs" variant="default" aria-label={strings.silenceOf(alert.id)}>
+        <Button size="xs" variant="default" aria-label={strings.silenceLabel(alert.id)}>
           {strings.silence}
         </Button>
       </Menu.Target>
       <Menu.Dropdown>
-        {strings.times.map(({ time, label }) => (
-          <Menu.Item key={time} onClick={() => onChange(time)}>
+        {strings.silenceDurations.map(({ duration, label }) => (
+          <Menu.Item key={duration} onClick={() => onChange(duration)}>
             {label}
           </Menu.Item>
         ))}

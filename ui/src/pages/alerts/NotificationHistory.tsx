@@ -7,8 +7,8 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { alertsText } from "../../text/alerts";
 
-const strings = alertsText.notices;
-const COLOURS = { waits: "yellow", sent: "teal", given_up: "red" } as const;
+const strings = alertsText.history;
+const COLORS = { waits: "yellow", sent: "teal", given_up: "red" } as const;
 
 /** Sent notifications and their delivery status. */
 export function NotificationHistory() {
@@ -30,12 +30,12 @@ export function NotificationHistory() {
 }
 
 const COLUMNS: Column<Notice>[] = [
-  { key: "at", label: strings.columns.at, width: 120, cell: (notice) => <Ago ms={notice.at_ms} /> },
+  { key: "at", label: strings.columns.time, width: 120, cell: (notice) => <Ago ms={notice.at_ms} /> },
   { key: "text", label: strings.columns.text, cell: (notice) => <NotificationText notice={notice} /> },
   {
     key: "ways",
-    label: strings.columns.ways,
-    plain: true,
+    label: strings.columns.channels,
+    hideLabel: true,
     cell: (notice) => <ChannelBadges notice={notice} />,
   },
 ];
@@ -46,7 +46,7 @@ function NotificationText({ notice }: { notice: Notice }) {
   if (!first) return null;
   return (
     <Text size="sm">
-      {strings.what[first.what]}
+      {strings.prefixes[first.what]}
       <ServerMessage>{first.text}</ServerMessage>
       {more > 0 && strings.more(more)}
     </Text>
@@ -58,7 +58,7 @@ function ChannelBadges({ notice }: { notice: Notice }) {
     <Group gap={6}>
       {notice.deliveries.map(({ channel, state, error }) => (
         <Tooltip key={channel} label={error ?? strings.states[state]}>
-          <Badge color={COLOURS[state]} variant="light" tabIndex={0}>
+          <Badge color={COLORS[state]} variant="light" tabIndex={0}>
             {`${alertsText.channels[channel]}: ${strings.states[state]}`}
           </Badge>
         </Tooltip>

@@ -20,7 +20,7 @@ import { filterOf, type AuditSearch } from "./search";
 /** The audit log, newest first. */
 export function AuditPage() {
   const can = useCan();
-  if (can("listAudit")) return <Journal />;
+  if (can("listAudit")) return <AuditLog />;
   return (
     <Page title={strings.title}>
       <Alert color="gray" icon={<IconLock />} title={text.state.denied}>
@@ -30,10 +30,10 @@ export function AuditPage() {
   );
 }
 
-function Journal() {
+function AuditLog() {
   const search = useSearch({ from: "/inside/audit" });
   const navigate = useNavigate();
-  const go = (search: AuditSearch) => void navigate({ to: "/audit", search });
+  const updateSearch = (search: AuditSearch) => void navigate({ to: "/audit", search });
   const query = useInfiniteQuery(auditQuery(filterOf(search)));
   const entries = query.data?.pages.flatMap((page) => page.data) ?? [];
   const save = () => saveFile("audit.json", `${stringify(entries, undefined, 2) ?? ""}\n`);
@@ -53,7 +53,7 @@ function Journal() {
         </>
       }
     >
-      <Filter key={JSON.stringify(search)} search={search} go={go} />
+      <Filter key={JSON.stringify(search)} search={search} updateSearch={updateSearch} />
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {query.isPending ? (
         <Loading />
@@ -67,10 +67,10 @@ function Journal() {
                 loading={query.isFetchingNextPage}
                 onClick={() => void query.fetchNextPage()}
               >
-                {strings.older}
+                {strings.loadOlder}
               </Button>
             ) : (
-              <Text size="sm">{strings.all}</Text>
+              <Text size="sm">{strings.endOfResults}</Text>
             )}
             <Text size="sm" c="dimmed" role="status">
               {strings.shown(grouped(entries.length))}
@@ -78,19 +78,25 @@ function Journal() {
           </Group>
         </Stack>
       ) : (
-        query.data && <None isNarrow={Object.keys(search).length > 0} go={go} />
+        query.data && <EmptyState isFiltered={Object.keys(search).length > 0} updateSearch={updateSearch} />
       )}
     </Page>
   );
 }
 
-function None({ isNarrow, go }: { isNarrow: boolean; go: (search: AuditSearch) => void }) {
-  if (!isNarrow) return <Empty title={strings.none}>{strings.noneHint}</Empty>;
+function EmptyState({
+  isFiltered,
+  updateSearch,
+}: {
+  isFiltered: boolean;
+  updateSearch: (search: AuditSearch) => void;
+}) {
+  if (!isFiltered) return <Empty title={strings.none}>{strings.noneHint}</Empty>;
   return (
     <Empty
       title={strings.noMatch}
       action={
-        <Button variant="light" onClick={() => go({})}>
+        <Button variant="light" onClick={() => updateSearch({})}>
           {text.state.clear}
         </Button>
       }

@@ -26,33 +26,33 @@ const POINTER: Column<JsonChange> = {
   label: strings.pointer,
   cell: (change) =>
     change.pointer === "" ? (
-      strings.whole
+      strings.wholeDocument
     ) : (
       <Code style={{ overflowWrap: "anywhere" }}>{change.pointer}</Code>
     ),
 };
-const WAS: Column<JsonChange> = {
+const BEFORE: Column<JsonChange> = {
   key: "was",
-  label: strings.was,
-  cell: (change) => <Value json={change.was} sign="−" />,
+  label: strings.before,
+  cell: (change) => <Value json={change.before} sign="−" />,
 };
-const IS: Column<JsonChange> = {
+const AFTER: Column<JsonChange> = {
   key: "is",
-  label: strings.is,
-  cell: (change) => <Value json={change.is} sign="+" />,
+  label: strings.after,
+  cell: (change) => <Value json={change.after} sign="+" />,
 };
 
 /** An entry's changed fields, followed by its other details. */
 export function DetailsView({ details }: { details: Details }) {
   const { changed, hasBefore, hasAfter, others } = details;
   const isBoth = hasBefore && hasAfter;
-  const columns = [POINTER, ...(hasBefore ? [WAS] : []), ...(hasAfter ? [IS] : [])];
+  const columns = [POINTER, ...(hasBefore ? [BEFORE] : []), ...(hasAfter ? [AFTER] : [])];
   return (
     <Stack gap="xs" pb="xs">
       {changed.length > 0 && (
         <>
           <Text size="xs" c="dimmed">
-            {isBoth ? strings.diff : hasAfter ? strings.made : strings.gone}
+            {isBoth ? strings.diff : hasAfter ? strings.initialValues : strings.previousValues}
           </Text>
           <StackTable
             label={strings.diff}
@@ -62,12 +62,12 @@ export function DetailsView({ details }: { details: Details }) {
           />
         </>
       )}
-      {isBoth && changed.length === 0 && <Text size="sm">{strings.same}</Text>}
+      {isBoth && changed.length === 0 && <Text size="sm">{strings.noChanges}</Text>}
       {others.length > 0 && (
         <Facts
           facts={others.map(([name, value]) => [
             name,
-            name === "left_out_bytes" ? strings.leftOut(bytes(Number(value))) : value,
+            name === "left_out_bytes" ? strings.omitted(bytes(Number(value))) : value,
           ])}
         />
       )}

@@ -3,7 +3,7 @@ import { useState } from "react";
 import type { AuditEntry } from "../../api/audit";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { StackTable, type Column } from "../../components/StackTable";
-import { At } from "../../components/Time";
+import { Timestamp } from "../../components/Time";
 import { audit as strings } from "../../text/audit";
 import { detailsOf } from "./changes";
 import { DetailsView } from "./DetailsView";
@@ -21,7 +21,7 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
   const columns: Column<AuditEntry>[] = [
     {
       key: "what",
-      label: strings.what,
+      label: strings.actionColumn,
       cell: (entry) => (
         <LinkAnchor
           to="/audit"
@@ -36,8 +36,8 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
     },
     {
       key: "on",
-      label: strings.on,
-      plain: true,
+      label: strings.resource,
+      hideLabel: true,
       cell: (entry) => (
         <Text span size="sm" style={{ overflowWrap: "anywhere" }}>
           <Text span size="sm" c="dimmed">
@@ -56,12 +56,12 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
     },
     {
       key: "who",
-      label: strings.who,
-      plain: true,
+      label: strings.userColumn,
+      hideLabel: true,
       cell: (entry) =>
         entry.user === "" ? (
           <Text span size="sm" c="dimmed">
-            {strings.theNode}
+            {strings.systemUser}
           </Text>
         ) : (
           <LinkAnchor
@@ -76,22 +76,28 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
     },
     {
       key: "where",
-      label: strings.where,
-      plain: true,
+      label: strings.ipAddress,
+      hideLabel: true,
       cell: (entry) => (
         <Text span size="sm" c="dimmed">
           {detailsOf(entry.details).address ?? ""}
         </Text>
       ),
     },
-    { key: "time", label: strings.time, plain: true, width: 220, cell: (entry) => <At ms={entry.at} /> },
+    {
+      key: "time",
+      label: strings.time,
+      hideLabel: true,
+      width: 220,
+      cell: (entry) => <Timestamp ms={entry.at} />,
+    },
     {
       key: "details",
       label: strings.details,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       width: 90,
-      cell: (entry) => <Opener entry={entry} open={opened.has(keyOf(entry))} onClick={toggle} />,
+      cell: (entry) => <DetailsToggle entry={entry} open={opened.has(keyOf(entry))} onClick={toggle} />,
     },
   ];
   return (
@@ -100,13 +106,15 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
       rows={entries}
       columns={columns}
       rowKey={keyOf}
-      below={(entry) => opened.has(keyOf(entry)) && <DetailsView details={detailsOf(entry.details)} />}
+      renderExpanded={(entry) =>
+        opened.has(keyOf(entry)) && <DetailsView details={detailsOf(entry.details)} />
+      }
     />
   );
 }
 
 /** Expands an entry's details, if it has any. */
-function Opener(props: { entry: AuditEntry; open: boolean; onClick: (key: string) => void }) {
+function DetailsToggle(props: { entry: AuditEntry; open: boolean; onClick: (key: string) => void }) {
   const { entry, open, onClick } = props;
   const { hasBefore, hasAfter, others } = detailsOf(entry.details);
   if (!hasBefore && !hasAfter && others.length === 0) return null;

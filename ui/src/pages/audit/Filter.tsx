@@ -8,10 +8,10 @@ import { text } from "../../text/en";
 import { timeText } from "../../text/units";
 import type { AuditSearch } from "./search";
 
-const TEXTS = ["user", "action", "kind", "id"] as const;
-const TIMES = ["from", "until"] as const;
+const TEXT_FIELDS = ["user", "action", "kind", "id"] as const;
+const TIME_FIELDS = ["from", "until"] as const;
 
-type Name = (typeof TEXTS)[number] | (typeof TIMES)[number];
+type Name = (typeof TEXT_FIELDS)[number] | (typeof TIME_FIELDS)[number];
 
 function draft(search: AuditSearch, zone: Zone): Record<Name, string> {
   const time = (ms: number | undefined) => (ms === undefined ? "" : absolute(ms, zone));
@@ -20,22 +20,28 @@ function draft(search: AuditSearch, zone: Zone): Record<Name, string> {
 }
 
 /** Audit log filters. They take effect on Apply, so that partial names are not queried. */
-export function Filter({ search, go }: { search: AuditSearch; go: (search: AuditSearch) => void }) {
+export function Filter({
+  search,
+  updateSearch,
+}: {
+  search: AuditSearch;
+  updateSearch: (search: AuditSearch) => void;
+}) {
   const zone = useZone((state) => state.zone);
-  const [typed, setTyped] = useState(() => draft(search, zone));
-  const [wrong, setWrong] = useState<readonly Name[]>([]);
+  const [inputText, setInputText] = useState(() => draft(search, zone));
+  const [invalidFields, setInvalidFields] = useState<readonly Name[]>([]);
   const apply = () => {
     const next: Partial<Record<Name, string | number>> = {};
     const invalid: Name[] = [];
-    for (const name of TEXTS) if (typed[name].trim() !== "") next[name] = typed[name].trim();
-    for (const name of TIMES) {
-      if (typed[name].trim() === "") continue;
-      const ms = parseTime(typed[name], zone);
+    for (const name of TEXT_FIELDS) if (inputText[name].trim() !== "") next[name] = inputText[name].trim();
+    for (const name of TIME_FIELDS) {
+      if (inputText[name].trim() === "") continue;
+      const ms = parseTime(inputText[name], zone);
       if (ms === undefined) invalid.push(name);
       else next[name] = ms;
     }
-    setWrong(invalid);
-    if (invalid.length === 0) go(next as AuditSearch);
+    setInvalidFields(invalid);
+    if (invalid.length === 0) updateSearch(next as AuditSearch);
   };
   return (
     <form
@@ -46,22 +52,22 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
         apply();
       }}
     >
-      <Group gap="sm" align={wrong.length > 0 ? "flex-start" : "flex-end"}>
-        {[...TEXTS, ...TIMES].map((name) => {
+      <Group gap="sm" align={invalidFields.length > 0 ? "flex-start" : "flex-end"}>
+        {[...TEXT_FIELDS, ...TIME_FIELDS].map((name) => {
           const isTime = name === "from" || name === "until";
           return (
             <TextInput
               key={name}
               label={isTime ? timeText[name] : strings[name]}
               title={isTime ? timeText.hint : strings.exact}
-              placeholder={isTime ? timeText.shape : undefined}
-              value={typed[name]}
+              placeholder={isTime ? timeText.placeholder : undefined}
+              value={inputText[name]}
               w={{ base: "calc(50% - 6px)", xs: isTime ? 190 : 140 }}
               maxLength={200}
-              error={wrong.includes(name) ? timeText.wrong : undefined}
+              error={invalidFields.includes(name) ? timeText.invalid : undefined}
               onChange={(event) => {
                 const { value } = event.currentTarget;
-                setTyped((before) => ({ ...before, [name]: value }));
+                setInputText((before) => ({ ...before, [name]: value }));
               }}
             />
           );
@@ -69,7 +75,7 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
         <Group gap="xs">
           <Button type="submit">{strings.apply}</Button>
           {Object.keys(search).length > 0 && (
-            <Button variant="subtle" onClick={() => go({})}>
+            <Button variant="subtle" onClick={() => updateSearch({})}>
               {text.state.clear}
             </Button>
           )}

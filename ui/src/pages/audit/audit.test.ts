@@ -1,7 +1,7 @@
 import { stringify } from "lossless-json";
 import { expect, test } from "vitest";
-import { auditPage } from "../../api/audit";
-import { changes } from "../../format/changes";
+import { parseAuditPage } from "../../api/audit";
+import { diffJson } from "../../format/changes";
 import { detailsOf } from "./changes";
 import { parseTime } from "../../format/parseTime";
 import { auditSearch } from "./search";
@@ -10,15 +10,15 @@ const PAGE =
   '{"data":[{"sequence":7,"at":"2026-11-25T03:04:05Z","user":"ann","action":"sink.update","entity_kind":"sink","entity_id":"pg","details":{"before":{"id":9007199254740993,"x":[1,2]},"after":{"id":9007199254740995,"x":[1,3,4],"n/a":null},"address":"10.0.0.1"}}],"next":7}';
 
 test("D13: details keep exact numbers in the list and the export", () => {
-  const page = auditPage(PAGE);
+  const page = parseAuditPage(PAGE);
   expect([page.data[0]?.sequence, page.next]).toEqual([7, 7]);
   expect(stringify({ data: page.data, next: page.next })).toBe(PAGE);
   expect(detailsOf(page.data[0]?.details)).toEqual({
     changed: [
-      { pointer: "/id", was: "9007199254740993", is: "9007199254740995" },
-      { pointer: "/x/1", was: "2", is: "3" },
-      { pointer: "/x/2", was: undefined, is: "4" },
-      { pointer: "/n~1a", was: undefined, is: "null" },
+      { pointer: "/id", before: "9007199254740993", after: "9007199254740995" },
+      { pointer: "/x/1", before: "2", after: "3" },
+      { pointer: "/x/2", before: undefined, after: "4" },
+      { pointer: "/n~1a", before: undefined, after: "null" },
     ],
     hasBefore: true,
     hasAfter: true,
@@ -29,7 +29,7 @@ test("D13: details keep exact numbers in the list and the export", () => {
 
 test("a value with a previous value is a change, and the rest is shown as is", () => {
   const details = detailsOf({ role_before: "Viewer", role: "Editor", disabled: false, reason: "gone" });
-  expect(details.changed).toEqual([{ pointer: "/role", was: '"Viewer"', is: '"Editor"' }]);
+  expect(details.changed).toEqual([{ pointer: "/role", before: '"Viewer"', after: '"Editor"' }]);
   expect(details.others).toEqual([
     ["disabled", "false"],
     ["reason", "gone"],
@@ -38,7 +38,7 @@ test("a value with a previous value is a change, and the rest is shown as is", (
 });
 
 test("an array replaced by an object is one change", () => {
-  expect(changes({ a: [1] }, { a: { 0: 1 } })).toEqual([{ pointer: "/a", was: "[1]", is: '{"0":1}' }]);
+  expect(diffJson({ a: [1] }, { a: { 0: 1 } })).toEqual([{ pointer: "/a", before: "[1]", after: '{"0":1}' }]);
 });
 
 test("parses RFC 3339, the display format and Unix seconds", () => {

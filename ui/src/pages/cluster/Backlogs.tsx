@@ -12,17 +12,17 @@ import { LinkAnchor } from "../../components/LinkAnchor";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
-import { byUrgency, messagesOf, backlogStateOf } from "./status";
+import { byUrgency, totalMessages, backlogStateOf } from "./status";
 
-const LOOKS = {
+const STYLES = {
   stranded: { color: "red", shape: "◆" },
   barred: { color: "gray", shape: "✕" },
   inUse: { color: "teal", shape: "●" },
 } as const;
 
-function Standing({ backlog }: { backlog: Backlog }) {
+function BacklogBadge({ backlog }: { backlog: Backlog }) {
   const health = backlogStateOf(backlog);
-  const { color, shape } = LOOKS[health];
+  const { color, shape } = STYLES[health];
   return (
     <Badge variant="outline" tt="none" color={color} leftSection={<span aria-hidden>{shape}</span>}>
       {strings[health]}
@@ -32,7 +32,7 @@ function Standing({ backlog }: { backlog: Backlog }) {
 
 /** Backlogs on disk. Orphaned streams come first, because they need attention. */
 export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
-  const [losing, setLosing] = useState<Backlog>();
+  const [pendingLoss, setPendingLoss] = useState<Backlog>();
   if (backlogs.length === 0) return <Empty title={strings.noBacklogs}>{strings.noBacklogsHint}</Empty>;
   const orphaned = backlogs.filter((backlog) => backlogStateOf(backlog) === "stranded");
   const columns: Column<Backlog>[] = [
@@ -45,9 +45,14 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
         </LinkAnchor>
       ),
     },
-    { key: "state", label: strings.state, cell: (backlog) => <Standing backlog={backlog} /> },
+    { key: "state", label: strings.state, cell: (backlog) => <BacklogBadge backlog={backlog} /> },
     { key: "node", label: strings.owner, cell: (backlog) => backlog.node },
-    { key: "messages", label: strings.messages, end: true, cell: (backlog) => grouped(backlog.messages) },
+    {
+      key: "messages",
+      label: strings.messages,
+      alignEnd: true,
+      cell: (backlog) => grouped(backlog.messages),
+    },
     { key: "reported", label: strings.reported, cell: (backlog) => <Ago ms={backlog.reported_ms} /> },
     {
       key: "stream",
@@ -57,8 +62,8 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
     {
       key: "actions",
       label: strings.actions,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       cell: (backlog) =>
         backlogStateOf(backlog) === "stranded" && (
           <ActionButton
@@ -67,9 +72,9 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
             size="xs"
             variant="light"
             color="red"
-            onClick={() => setLosing(backlog)}
+            onClick={() => setPendingLoss(backlog)}
           >
-            {strings.lose}
+            {strings.declareLost}
           </ActionButton>
         ),
     },
@@ -81,7 +86,7 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
           color="red"
           variant="outline"
           icon={<IconAlertTriangle />}
-          title={strings.strandedSum(orphaned.length, messagesOf(orphaned))}
+          title={strings.orphanedSummary(orphaned.length, totalMessages(orphaned))}
         >
           {strings.backlogsHint}
         </Alert>
@@ -92,7 +97,7 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
         columns={columns}
         rowKey={(backlog) => `${backlog.node} ${backlog.workflow} ${backlog.stream}`}
       />
-      {losing && <DeclareLostDialog backlog={losing} onClose={() => setLosing(undefined)} />}
+      {pendingLoss && <DeclareLostDialog backlog={pendingLoss} onClose={() => setPendingLoss(undefined)} />}
     </>
   );
 }
@@ -106,7 +111,7 @@ function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: ()
   const change = useMutation({
     mutationFn: () => declareLost({ workflow, stream, reason: reason.trim() }),
     onSuccess: () => {
-      notifications.show({ message: strings.loseDone(workflow) });
+      notifications.show({ message: strings.declareLostDone(workflow) });
       onClose();
     },
     onSettled: () => client.invalidateQueries({ queryKey: ["backlogs"] }),
@@ -114,9 +119,9 @@ function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: ()
   return (
     <Confirm
       danger
-      title={strings.loseTitle(workflow)}
-      submit={strings.lose}
-      typed={workflow}
+      title={strings.declareLostTitle(workflow)}
+      submit={strings.declareLost}
+      requiredText={workflow}
       pending={change.isPending}
       error={change.error}
       onConfirm={() => {
@@ -126,7 +131,9 @@ function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: ()
       onClose={onClose}
     >
       <Text size="sm">
-        {messages == null ? strings.loseUnknown(node) : strings.loseEffect(grouped(messages), node)}
+        {messages == null
+          ? strings.declareLostUnknownSize(node)
+          : strings.declareLostEffect(grouped(messages), node)}
       </Text>
       <Code block style={{ whiteSpace: "pre-wrap", overflowWrap: "anywhere" }}>
         {stream}

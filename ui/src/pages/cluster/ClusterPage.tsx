@@ -4,7 +4,7 @@ import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { backlogsQuery, clusterQuery, workersQuery, type Cluster } from "../../api/cluster";
 import { useNow } from "../../app/clock";
-import { span } from "../../format/time";
+import { formatDuration } from "../../format/time";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { cluster as strings } from "../../text/cluster";
@@ -14,46 +14,46 @@ import { Nodes } from "./Nodes";
 import { NodeHistory } from "./NodeHistory";
 import { useUnresponsive } from "./useUnresponsive";
 import { Workers } from "./Workers";
-import { quorum } from "./status";
+import { describeQuorum } from "./status";
 
 /** Cluster nodes, their leases and backlogs, and the remaining fault tolerance. */
 export function ClusterPage() {
   const cluster = useQuery(clusterQuery);
   const workers = useQuery(workersQuery);
   const backlogs = useQuery(backlogsQuery);
-  const isSilent = useUnresponsive(cluster.dataUpdatedAt);
+  const isUnresponsive = useUnresponsive(cluster.dataUpdatedAt);
   // The page reports the error once, instead of in every section.
-  const quiet = <T,>(query: T & { data: unknown; error: unknown }): T =>
-    isSilent && query.data !== undefined ? { ...query, error: null } : query;
+  const hideError = <T,>(query: T & { data: unknown; error: unknown }): T =>
+    isUnresponsive && query.data !== undefined ? { ...query, error: null } : query;
   return (
     <Page
       title={strings.title}
       actions={
         <div role="status" aria-live="polite">
-          {isSilent && <Silent sinceMs={cluster.dataUpdatedAt} />}
+          {isUnresponsive && <UnresponsiveAlert sinceMs={cluster.dataUpdatedAt} />}
         </div>
       }
     >
-      <Stack gap="lg" style={isSilent ? { opacity: 0.75 } : undefined}>
-        <Loaded query={quiet(cluster)}>
-          {(found) => (
+      <Stack gap="lg" style={isUnresponsive ? { opacity: 0.75 } : undefined}>
+        <Loaded query={hideError(cluster)}>
+          {(data) => (
             <>
-              <Quorum cluster={found} />
+              <Quorum cluster={data} />
               <Section title={strings.nodes}>
-                <Nodes cluster={found} heardAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
+                <Nodes cluster={data} receivedAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
               </Section>
-              <NodeHistory members={found.members} />
+              <NodeHistory members={data.members} />
             </>
           )}
         </Loaded>
         <Section title={strings.workers}>
-          <Loaded query={quiet(workers)}>{(found) => <Workers workers={found.data} />}</Loaded>
+          <Loaded query={hideError(workers)}>{(data) => <Workers workers={data.data} />}</Loaded>
         </Section>
         <Section title={strings.leases}>
-          <Leases quiet={quiet} />
+          <Leases hideError={hideError} />
         </Section>
         <Section title={strings.backlogs}>
-          <Loaded query={quiet(backlogs)}>{(found) => <Backlogs backlogs={found.data} />}</Loaded>
+          <Loaded query={hideError(backlogs)}>{(data) => <Backlogs backlogs={data.data} />}</Loaded>
         </Section>
       </Stack>
     </Page>
@@ -69,11 +69,11 @@ function Section({ title, children }: { title: string; children: ReactNode }) {
   );
 }
 
-function Silent({ sinceMs }: { sinceMs: number }) {
+function UnresponsiveAlert({ sinceMs }: { sinceMs: number }) {
   const now = useNow();
   return (
     <Alert color="yellow" icon={<IconPlugConnectedX />} p="xs" data-testid="silent">
-      {strings.silent(span(Math.max(now - sinceMs, 2_000)))}
+      {strings.unresponsive(formatDuration(Math.max(now - sinceMs, 2_000)))}
     </Alert>
   );
 }
@@ -82,18 +82,18 @@ function Quorum({ cluster }: { cluster: Cluster }) {
   const facts = [
     // A store without terms has no leader.
     ...(cluster.term == null ? [] : [strings.leader(cluster.leader), strings.term(cluster.term)]),
-    strings.askedOf(cluster.node),
+    strings.reportedBy(cluster.node),
   ].join(" ");
   if (!cluster.writable)
     return (
       <Alert color="red" icon={<IconAlertTriangle />} title={strings.readOnly} role="alert">
-        {[strings.readOnlyHint, quorum(cluster), facts].join(" ")}
+        {[strings.readOnlyHint, describeQuorum(cluster), facts].join(" ")}
       </Alert>
     );
   return (
     <Stack gap={4} data-testid="quorum">
       <Text size="lg" fw={600}>
-        {quorum(cluster)}
+        {describeQuorum(cluster)}
       </Text>
       <Text size="sm" c="dimmed">
         {facts}

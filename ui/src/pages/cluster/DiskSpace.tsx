@@ -6,18 +6,18 @@ import { cluster as strings } from "../../text/cluster";
 /** A node's free disk space, as text and as a bar. */
 export function DiskSpace({ disk }: { disk: Disk | null | undefined }) {
   if (disk == null) return "–";
-  const tight = isNearlyFull(disk);
+  const nearlyFull = isNearlyFull(disk);
   return (
     <Stack gap={4} maw={190}>
       <Text span size="sm">
-        {strings.room(bytes(disk.free_bytes), bytes(disk.total_bytes))}
+        {strings.freeSpace(bytes(disk.free_bytes), bytes(disk.total_bytes))}
       </Text>
       <div aria-hidden>
-        <Progress size="sm" value={usedFraction(disk) * 100} color={tight ? "red" : "teal"} />
+        <Progress size="sm" value={usedFraction(disk) * 100} color={nearlyFull ? "red" : "teal"} />
       </div>
-      {tight && (
+      {nearlyFull && (
         <Badge variant="outline" tt="none" color="red" leftSection={<span aria-hidden>◆</span>}>
-          {strings.tight}
+          {strings.nearlyFull}
         </Badge>
       )}
     </Stack>

@@ -7,7 +7,7 @@ import { Empty } from "../../components/Empty";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { Loaded } from "../../components/Loaded";
 import { StackTable, type Column } from "../../components/StackTable";
-import { At } from "../../components/Time";
+import { Timestamp } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
 
 type Workflow = Schemas["WorkflowView"];
@@ -30,23 +30,23 @@ const COLUMNS: readonly Column<Workflow>[] = [
     label: strings.owner,
     cell: (workflow) => workflow.owner ?? workflow.owner_id ?? strings.noOwner,
   },
-  { key: "epoch", label: strings.epoch, end: true, cell: (workflow) => workflow.epoch ?? "–" },
-  { key: "until", label: strings.until, cell: (workflow) => <At ms={workflow.lease_until} /> },
+  { key: "epoch", label: strings.epoch, alignEnd: true, cell: (workflow) => workflow.epoch ?? "–" },
+  { key: "until", label: strings.expires, cell: (workflow) => <Timestamp ms={workflow.lease_until} /> },
 ];
 
 interface Props {
-  quiet: <T>(query: T & { data: unknown; error: unknown }) => T;
+  hideError: <T>(query: T & { data: unknown; error: unknown }) => T;
 }
 
 /** Each workflow's owner and lease expiry. */
-export function Leases({ quiet }: Props) {
+export function Leases({ hideError }: Props) {
   const { leases: page = 1 } = useSearch({ from: "/inside/cluster" });
   const navigate = useNavigate();
   const query: UseQueryResult<{ data: Workflow[]; total: number }> = useQuery(leasesQuery(page, PAGE));
-  const go = (to: number) =>
+  const goToPage = (to: number) =>
     void navigate({ to: "/cluster", search: to > 1 ? { leases: to } : {}, resetScroll: false });
   return (
-    <Loaded query={quiet(query)}>
+    <Loaded query={hideError(query)}>
       {(list) => {
         const pages = Math.max(1, Math.ceil(list.total / PAGE));
         return list.total === 0 ? (
@@ -62,14 +62,14 @@ export function Leases({ quiet }: Props) {
             {pages > 1 && (
               <Group gap="xs">
                 {page > 1 && (
-                  <Button size="xs" variant="default" onClick={() => go(page - 1)}>
-                    {strings.before}
+                  <Button size="xs" variant="default" onClick={() => goToPage(page - 1)}>
+                    {strings.previousPage}
                   </Button>
                 )}
                 <Text size="sm">{strings.page(page, pages)}</Text>
                 {page < pages && (
-                  <Button size="xs" variant="default" onClick={() => go(page + 1)}>
-                    {strings.after}
+                  <Button size="xs" variant="default" onClick={() => goToPage(page + 1)}>
+                    {strings.nextPage}
                   </Button>
                 )}
               </Group>

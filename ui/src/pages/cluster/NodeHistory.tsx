@@ -13,10 +13,10 @@ export function NodeHistory({ members }: { members: readonly Member[] }) {
     <>
       {members.length > 1 && (
         <NativeSelect
-          label={strings.pastOf}
+          label={strings.historyFor}
           w={240}
           value={node ?? ""}
-          data={[{ value: "", label: strings.pastOfAll }, ...members.map(({ name }) => name)]}
+          data={[{ value: "", label: strings.allNodes }, ...members.map(({ name }) => name)]}
           onChange={(event) => {
             const { value } = event.currentTarget;
             const search = (before: object) => ({
@@ -27,7 +27,7 @@ export function NodeHistory({ members }: { members: readonly Member[] }) {
           }}
         />
       )}
-      <HistoryPanel whose={node === undefined ? {} : { node }} standard="12h" />
+      <HistoryPanel scope={node === undefined ? {} : { node }} defaultRange="12h" />
     </>
   );
 }

@@ -10,21 +10,21 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
 import { DiskSpace } from "./DiskSpace";
-import { hostsStore, messagesOf } from "./status";
+import { hostsStore, totalMessages } from "./status";
 
 interface Props {
   cluster: Cluster;
   /** When the response arrived. Ages are relative to it. */
-  heardAtMs: number;
+  receivedAtMs: number;
   backlogs: readonly Backlog[] | undefined;
 }
 
-type PendingAction = { member: Member; what: "lead" | "remove" };
+type PendingAction = { member: Member; action: "lead" | "remove" };
 
 const ROLE_COLORS: Readonly<Record<string, string>> = { leader: "teal", candidate: "yellow" };
 
 /** Cluster members and their administrative actions. */
-export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
+export function Nodes({ cluster, receivedAtMs, backlogs }: Props) {
   const [pendingAction, setPendingAction] = useState<PendingAction>();
   if (cluster.members.length === 0) return <Empty title={strings.noNodes} />;
   const columns: Column<Member>[] = [
@@ -38,7 +38,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           </Text>
           {member.name === cluster.node && (
             <Text span size="xs" c="dimmed">
-              {strings.here}
+              {strings.thisNode}
             </Text>
           )}
         </Group>
@@ -54,7 +54,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           </Badge>
           {hostsStore(cluster) && (
             <Text span size="xs" c="dimmed">
-              {member.voter ? strings.voter : strings.noVoter}
+              {member.voter ? strings.voter : strings.nonVoter}
             </Text>
           )}
         </Group>
@@ -62,8 +62,8 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
     },
     {
       key: "heard",
-      label: strings.heard,
-      cell: (member) => <Ago ms={member.heard_ms_ago == null ? null : heardAtMs - member.heard_ms_ago} />,
+      label: strings.lastContact,
+      cell: (member) => <Ago ms={member.heard_ms_ago == null ? null : receivedAtMs - member.heard_ms_ago} />,
     },
     { key: "disk", label: strings.disk, width: 190, cell: (member) => <DiskSpace disk={member.disk} /> },
     { key: "address", label: strings.address, cell: (member) => member.address || "–" },
@@ -72,8 +72,8 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
   const actions: Column<Member> = {
     key: "actions",
     label: strings.actions,
-    quiet: true,
-    end: true,
+    hideHeader: true,
+    alignEnd: true,
     cell: (member) => (
       <Group gap={6} justify="flex-end" wrap="nowrap">
         {member.voter && member.role !== "leader" && (
@@ -82,9 +82,9 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
             role="Administrator"
             size="xs"
             variant="default"
-            onClick={() => setPendingAction({ member, what: "lead" })}
+            onClick={() => setPendingAction({ member, action: "lead" })}
           >
-            {strings.lead}
+            {strings.makeLeader}
           </ActionButton>
         )}
         <ActionButton
@@ -93,7 +93,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           size="xs"
           variant="light"
           color="red"
-          onClick={() => setPendingAction({ member, what: "remove" })}
+          onClick={() => setPendingAction({ member, action: "remove" })}
         >
           {strings.remove}
         </ActionButton>
@@ -110,20 +110,25 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
         columns={hostsStore(cluster) && cluster.members.length > 1 ? [...columns, actions] : columns}
         rowKey={(member) => member.id}
       />
-      {pendingAction?.what === "lead" && (
-        <Lead member={pendingAction.member} leader={cluster.leader} onClose={close} />
+      {pendingAction?.action === "lead" && (
+        <TransferLeadershipDialog member={pendingAction.member} leader={cluster.leader} onClose={close} />
       )}
-      {pendingAction?.what === "remove" && (
-        <Remove member={pendingAction.member} cluster={cluster} backlogs={backlogs} onClose={close} />
+      {pendingAction?.action === "remove" && (
+        <RemoveNodeDialog
+          member={pendingAction.member}
+          cluster={cluster}
+          backlogs={backlogs}
+          onClose={close}
+        />
       )}
     </>
   );
 }
 
-function useChange(act: () => Promise<unknown>, done: string, onClose: () => void) {
+function useChange(run: () => Promise<unknown>, done: string, onClose: () => void) {
   const client = useQueryClient();
   return useMutation({
-    mutationFn: act,
+    mutationFn: run,
     onSuccess: () => {
       notifications.show({ message: done });
       onClose();
@@ -132,38 +137,42 @@ function useChange(act: () => Promise<unknown>, done: string, onClose: () => voi
   });
 }
 
-interface TransferLeadershipDialog {
+interface TransferLeadershipProps {
   member: Member;
   leader: string | null | undefined;
   onClose: () => void;
 }
 
-function Lead({ member, leader, onClose }: TransferLeadershipDialog) {
-  const change = useChange(() => transferLeadership(member.name), strings.leadDone(member.name), onClose);
+function TransferLeadershipDialog({ member, leader, onClose }: TransferLeadershipProps) {
+  const change = useChange(
+    () => transferLeadership(member.name),
+    strings.makeLeaderDone(member.name),
+    onClose,
+  );
   return (
     <Confirm
-      title={strings.leadTitle(member.name)}
-      submit={strings.lead}
+      title={strings.makeLeaderTitle(member.name)}
+      submit={strings.makeLeader}
       pending={change.isPending}
       error={change.error}
       onConfirm={() => change.mutate()}
       onClose={onClose}
     >
-      <Text size="sm">{strings.leadEffect(leader)}</Text>
+      <Text size="sm">{strings.makeLeaderEffect(leader)}</Text>
     </Confirm>
   );
 }
 
-interface RemoveNodeDialog {
+interface RemoveNodeProps {
   member: Member;
   cluster: Cluster;
   backlogs: readonly Backlog[] | undefined;
   onClose: () => void;
 }
 
-function Remove({ member, cluster, backlogs, onClose }: RemoveNodeDialog) {
+function RemoveNodeDialog({ member, cluster, backlogs, onClose }: RemoveNodeProps) {
   const change = useChange(() => removeNode(member.name), strings.removeDone(member.name), onClose);
-  const holds = (backlogs ?? []).filter(
+  const nodeBacklogs = (backlogs ?? []).filter(
     (backlog) => backlog.node === member.name && !backlog.barred && backlog.messages !== 0,
   );
   return (
@@ -177,8 +186,10 @@ function Remove({ member, cluster, backlogs, onClose }: RemoveNodeDialog) {
       onClose={onClose}
     >
       <Text size="sm">{strings.removeEffect(member.role, member.voter)}</Text>
-      {holds.length > 0 && <Text size="sm">{strings.removeHolds(holds.length, messagesOf(holds))}</Text>}
-      <Text size="sm">{strings.removeSurvives(cluster.survives)}</Text>
+      {nodeBacklogs.length > 0 && (
+        <Text size="sm">{strings.removeBacklog(nodeBacklogs.length, totalMessages(nodeBacklogs))}</Text>
+      )}
+      <Text size="sm">{strings.removeFaultTolerance(cluster.survives)}</Text>
     </Confirm>
   );
 }

@@ -10,7 +10,7 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { cluster as strings } from "../../text/cluster";
 
-const LOOKS = {
+const STYLES = {
   draining: { color: "yellow", shape: "↻" },
   alive: { color: "teal", shape: "●" },
   gone: { color: "gray", shape: "?" },
@@ -19,17 +19,17 @@ const LOOKS = {
 function State({ worker }: { worker: Worker }) {
   const states = [worker.alive ? "alive" : "gone", ...(worker.draining ? ["draining"] : [])] as const;
   return states.map((state) => {
-    const look = LOOKS[state as keyof typeof LOOKS];
+    const style = STYLES[state as keyof typeof STYLES];
     return (
       <Badge
         key={state}
         variant="outline"
         tt="none"
         mr={4}
-        color={look.color}
-        leftSection={<span aria-hidden>{look.shape}</span>}
+        color={style.color}
+        leftSection={<span aria-hidden>{style.shape}</span>}
       >
-        {strings[state as keyof typeof LOOKS]}
+        {strings[state as keyof typeof STYLES]}
       </Badge>
     );
   });
@@ -59,13 +59,13 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
       ),
     },
     { key: "state", label: strings.state, cell: (worker) => <State worker={worker} /> },
-    { key: "seen", label: strings.seen, cell: (worker) => <Ago ms={worker.seen_at} /> },
-    { key: "held", label: strings.held, end: true, cell: (worker) => count(worker.workflows) },
+    { key: "seen", label: strings.lastSeen, cell: (worker) => <Ago ms={worker.seen_at} /> },
+    { key: "held", label: strings.workflowCount, alignEnd: true, cell: (worker) => count(worker.workflows) },
     {
       key: "actions",
       label: strings.actions,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       cell: (worker) => (
         <ActionButton
           operation={worker.draining ? "resumeWorker" : "drainWorker"}

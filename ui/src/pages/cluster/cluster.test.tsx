@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { without } from "../../app/searchParams";
 import type { Backlog, Cluster, Member } from "../../api/cluster";
 import { UNRESPONSIVE_MS, useUnresponsive } from "./useUnresponsive";
-import { byUrgency, messagesOf, quorum } from "./status";
+import { byUrgency, totalMessages, describeQuorum } from "./status";
 
 const member = (name: string, voter = true): Member => ({
   name,
@@ -12,47 +12,49 @@ const member = (name: string, voter = true): Member => ({
   role: "follower",
   voter,
 });
-const cluster = (over: Partial<Cluster>): Cluster => ({
+const cluster = (overrides: Partial<Cluster>): Cluster => ({
   node: "a",
   writable: true,
   survives: 0,
   term: 3,
   members: [member("a"), member("b"), member("c"), member("d", false)],
-  ...over,
+  ...overrides,
 });
 
 test("describes the quorum, and claims none for an external database", () => {
-  expect(quorum(cluster({ survives: 1 }))).toBe("Tolerates 1 more failure among 3 voters.");
-  expect(quorum(cluster({ survives: 0 }))).toMatch(/^No fault tolerance: if another of the 3 voters/);
-  expect(quorum(cluster({ members: [member("a")] }))).toMatch(/^No fault tolerance: there is only one voter/);
+  expect(describeQuorum(cluster({ survives: 1 }))).toBe("Tolerates 1 more failure among 3 voters.");
+  expect(describeQuorum(cluster({ survives: 0 }))).toMatch(/^No fault tolerance: if another of the 3 voters/);
+  expect(describeQuorum(cluster({ members: [member("a")] }))).toMatch(
+    /^No fault tolerance: there is only one voter/,
+  );
   const database = without(cluster({}), "term");
-  expect(quorum(database)).toMatch(/is an external database/);
+  expect(describeQuorum(database)).toMatch(/is an external database/);
 });
 
 test("a lost quorum is not described as one failure away", () => {
   const reachableMember = (name: string) => ({ ...member(name), heard_ms_ago: 0 });
   const lost = cluster({ writable: false, members: [reachableMember("a"), member("b"), member("c")] });
-  expect(quorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, but needs 2/);
+  expect(describeQuorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, but needs 2/);
   const electing = cluster({
     writable: false,
     members: [reachableMember("a"), reachableMember("b"), member("c")],
   });
-  expect(quorum(electing)).toMatch(/^No fault tolerance: if another/);
+  expect(describeQuorum(electing)).toMatch(/^No fault tolerance: if another/);
 });
 
-const backlog = (stream: string, over: Partial<Backlog>): Backlog => ({
+const backlog = (stream: string, overrides: Partial<Backlog>): Backlog => ({
   workflow: "orders",
   stream,
   node: "a",
   stranded: false,
   barred: false,
-  ...over,
+  ...overrides,
 });
 
 test("an unknown count is not treated as zero", () => {
-  expect(messagesOf([backlog("s", { messages: 1204 }), backlog("t", {})])).toBe("≥ 1,204");
-  expect(messagesOf([backlog("t", {})])).toBe("–");
-  expect(messagesOf([backlog("t", { messages: 0 })])).toBe("0");
+  expect(totalMessages([backlog("s", { messages: 1204 }), backlog("t", {})])).toBe("≥ 1,204");
+  expect(totalMessages([backlog("t", {})])).toBe("–");
+  expect(totalMessages([backlog("t", { messages: 0 })])).toBe("0");
 });
 
 test("orphaned streams come first", () => {
@@ -61,7 +63,7 @@ test("orphaned streams come first", () => {
     backlog("lost", { barred: true, stranded: true }),
     backlog("stranded", { stranded: true }),
   ];
-  expect(byUrgency(list).map((each) => each.stream)).toEqual(["stranded", "used", "lost"]);
+  expect(byUrgency(list).map((item) => item.stream)).toEqual(["stranded", "used", "lost"]);
 });
 
 test("reports an unresponsive node within three seconds, until it responds", () => {

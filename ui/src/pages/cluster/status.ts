@@ -4,12 +4,12 @@ import { cluster as strings } from "../../text/cluster";
 import { isReachable } from "../dashboard/quorum";
 
 /** Describes the cluster's fault tolerance or loss of quorum. */
-export function quorum(cluster: Cluster): string {
-  if (cluster.term == null) return strings.noQuorum;
+export function describeQuorum(cluster: Cluster): string {
+  if (cluster.term == null) return strings.externalStore;
   const voters = cluster.members.filter((member) => member.voter).length;
   const reachableVoters = cluster.members.filter((member) => member.voter && isReachable(member)).length;
   if (!cluster.writable && reachableVoters * 2 <= voters) return strings.quorumLost(reachableVoters, voters);
-  return voters === 1 ? strings.single : strings.survives(cluster.survives, voters);
+  return voters === 1 ? strings.singleVoter : strings.faultTolerance(cluster.survives, voters);
 }
 
 /** Whether the nodes host the store themselves, which enables leadership transfer and removal. */
@@ -24,10 +24,10 @@ export function backlogStateOf(backlog: Backlog): "barred" | "stranded" | "inUse
 }
 
 /** The total messages in some streams. If a count is unknown, the total is a lower bound. */
-export function messagesOf(backlogs: readonly Backlog[]): string {
+export function totalMessages(backlogs: readonly Backlog[]): string {
   const messageCounts = backlogs.flatMap((backlog) => backlog.messages ?? []);
   if (messageCounts.length === 0 && backlogs.length > 0) return "–";
-  const sum = grouped(messageCounts.reduce((all, each) => all + each, 0));
+  const sum = grouped(messageCounts.reduce((all, count) => all + count, 0));
   return messageCounts.length < backlogs.length ? `≥ ${sum}` : sum;
 }
 

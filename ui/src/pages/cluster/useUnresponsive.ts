@@ -5,14 +5,14 @@ import { useEffect, useState } from "react";
 export const UNRESPONSIVE_MS = 2_600;
 
 /** Whether the node has been unresponsive for too long while the page was visible. */
-export function useUnresponsive(answeredAtMs: number): boolean {
+export function useUnresponsive(respondedAtMs: number): boolean {
   const isVisible = useDocumentVisibility() === "visible";
-  const [silentFor, setSilentFor] = useState<number>();
+  const [timedOutAt, setTimedOutAt] = useState<number>();
   useEffect(() => {
     // Polling pauses while the page is hidden, so count from when it becomes visible.
-    if (!isVisible || answeredAtMs === 0) return;
-    const timer = setTimeout(() => setSilentFor(answeredAtMs), UNRESPONSIVE_MS);
+    if (!isVisible || respondedAtMs === 0) return;
+    const timer = setTimeout(() => setTimedOutAt(respondedAtMs), UNRESPONSIVE_MS);
     return () => clearTimeout(timer);
-  }, [isVisible, answeredAtMs]);
-  return isVisible && silentFor !== undefined && silentFor === answeredAtMs;
+  }, [isVisible, respondedAtMs]);
+  return isVisible && timedOutAt !== undefined && timedOutAt === respondedAtMs;
 }

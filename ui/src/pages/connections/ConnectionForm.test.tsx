@@ -9,10 +9,10 @@ import { ConnectionForm } from "./ConnectionForm";
 
 afterEach(cleanup);
 
-function shown(side: Side, promises: JsonObject, value: JsonObject) {
+function renderForm(side: Side, promises: JsonObject, value: JsonObject) {
   const onChange = vi.fn();
   const connector = { schema: { type: "object" }, promises } as unknown as Connector;
-  const form = { side, connector, value, onChange, problems: [], readOnly: false, fresh: false };
+  const form = { side, connector, value, onChange, problems: [], readOnly: false, isNew: false };
   render(
     <QueryClientProvider client={new QueryClient()}>
       <MantineProvider env="test">
@@ -26,19 +26,19 @@ function shown(side: Side, promises: JsonObject, value: JsonObject) {
 const orders = { id: "orders", type: "file", config: {} };
 
 test("a source form offers a policy for oversized messages", async () => {
-  const onChange = shown("sources", { push: false }, orders);
+  const onChange = renderForm("sources", { push: false }, orders);
   await userEvent.click(screen.getByRole("button", { name: "Delivery" }));
   await userEvent.selectOptions(screen.getByLabelText("on_oversized"), "stop");
   expect(onChange).toHaveBeenCalledExactlyOnceWith({ ...orders, on_oversized: "stop" });
 });
 
 test("a push source has no oversized message policy", () => {
-  shown("sources", { push: true }, orders);
+  renderForm("sources", { push: true }, orders);
   expect(screen.queryByRole("button", { name: "Delivery" })).toBeNull();
 });
 
 test("delivery settings are expanded if any is set", () => {
-  shown("sinks", {}, { ...orders, on_table_event: "ignore" });
+  renderForm("sinks", {}, { ...orders, on_table_event: "ignore" });
   expect(screen.getByRole("button", { name: "Delivery" }).getAttribute("aria-expanded")).toBe("true");
   expect(screen.getByLabelText<HTMLSelectElement>("on_table_event").value).toBe("ignore");
 });

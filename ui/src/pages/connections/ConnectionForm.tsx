@@ -7,12 +7,12 @@ import { databaseFields } from "../../databases/fields";
 import { ObjectField } from "../../forms/containers";
 import { FormContext } from "../../forms/Field";
 import { JsonField } from "../../forms/scalars";
-import { forNew, withMember, type Schema } from "../../forms/schema";
+import { withNewDefaults, withMember, type Schema } from "../../forms/schema";
 import { newIdOf } from "../../format/connection";
 import { member, scalar, type JsonObject } from "../../format/exact";
 import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
-import { deliveryOf } from "./delivery";
+import { deliverySchema } from "./delivery";
 import { DetectedSettings, probedField } from "./DetectedSettings";
 import { useReferences } from "./references";
 
@@ -24,7 +24,7 @@ export function ConnectionForm({
   onChange,
   problems,
   readOnly,
-  fresh,
+  isNew,
 }: {
   side: Side;
   connector: Connector | undefined;
@@ -32,22 +32,25 @@ export function ConnectionForm({
   onChange: (next: JsonObject) => void;
   problems: readonly ProblemAt[];
   readOnly: boolean;
-  fresh: boolean;
+  isNew: boolean;
 }) {
   const connectorSchema = connector?.schema as Schema | undefined;
   const formSchema = useMemo(
-    () => (connectorSchema && fresh ? forNew(connectorSchema) : connectorSchema),
-    [connectorSchema, fresh],
+    () => (connectorSchema && isNew ? withNewDefaults(connectorSchema) : connectorSchema),
+    [connectorSchema, isNew],
   );
   const schema = useReferences(formSchema, scalar(member(value, "id")));
-  const named = probedField(side, value);
-  const note = named === undefined ? undefined : { below: named, says: <DetectedSettings value={value} /> };
-  const own = databaseFields(side, connector, value);
-  const delivery = deliveryOf(side, connector);
-  const form = { root: schema ?? {}, problems, readOnly, note, own };
-  const wrong = (pointer: string) => {
-    const found = problems.find((problem) => problem.pointer === pointer && !problem.warning);
-    return found && <ServerMessage>{found.message}</ServerMessage>;
+  const probedPointer = probedField(side, value);
+  const note =
+    probedPointer === undefined
+      ? undefined
+      : { pointer: probedPointer, content: <DetectedSettings value={value} /> };
+  const customFields = databaseFields(side, connector, value);
+  const delivery = deliverySchema(side, connector);
+  const form = { root: schema ?? {}, problems, readOnly, note, customFields };
+  const errorAt = (pointer: string) => {
+    const error = problems.find((problem) => problem.pointer === pointer && !problem.warning);
+    return error && <ServerMessage>{error.message}</ServerMessage>;
   };
   const config = {
     label: text.config,
@@ -58,14 +61,14 @@ export function ConnectionForm({
   return (
     <FormContext value={form}>
       <Paper withBorder p="md" component={Stack} gap="sm">
-        {fresh && (
+        {isNew && (
           <TextInput
             id="/id"
             label={text.id}
             description={text.idHint}
             placeholder={newIdOf(value)}
             autoComplete="off"
-            error={wrong("/id")}
+            error={errorAt("/id")}
             value={scalar(member(value, "id"))}
             onChange={(event) => onChange(withMember(value, "id", event.currentTarget.value || undefined))}
           />
@@ -77,7 +80,7 @@ export function ConnectionForm({
           placeholder={text.optional}
           autoComplete="off"
           disabled={readOnly}
-          error={wrong("/name")}
+          error={errorAt("/name")}
           value={scalar(member(value, "name"))}
           onChange={(event) => onChange(withMember(value, "name", event.currentTarget.value || undefined))}
         />
@@ -86,7 +89,7 @@ export function ConnectionForm({
           <ObjectField {...config} schema={schema} />
         ) : (
           <>
-            <Alert color="yellow">{text.unknownKind(scalar(member(value, "type")))}</Alert>
+            <Alert color="yellow">{text.unknownConnector(scalar(member(value, "type")))}</Alert>
             <JsonField {...config} schema={{}} />
           </>
         )}
@@ -125,7 +128,7 @@ function Delivery({
   );
   const [open, toggle] = useDisclosure(touched);
   const shown = Object.fromEntries(Object.entries(value).filter(([name]) => names.includes(name)));
-  const take = (next: ReturnType<typeof member>) => {
+  const applyChange = (next: ReturnType<typeof member>) => {
     const others = Object.entries(value).filter(([name]) => !names.includes(name));
     onChange({ ...Object.fromEntries(others), ...(next as JsonObject | undefined) });
   };
@@ -145,7 +148,13 @@ function Delivery({
           <Text size="sm" c="dimmed">
             {hint}
           </Text>
-          <ObjectField schema={schema} label={text.delivery} pointer="" value={shown} onChange={take} />
+          <ObjectField
+            schema={schema}
+            label={text.delivery}
+            pointer=""
+            value={shown}
+            onChange={applyChange}
+          />
         </Stack>
       </Collapse>
     </Box>

@@ -3,7 +3,7 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
-import { connectionQuery, deleteConnection, OPERATIONS, usersQuery, type Side } from "../../api/connections";
+import { connectionQuery, deleteConnection, OPERATIONS, usedByQuery, type Side } from "../../api/connections";
 import { useConnectionUsage } from "../../app/connectionUsage";
 import { namesOf } from "../../format/connection";
 import { HistoryPanel } from "../../history/HistoryPanel";
@@ -14,7 +14,7 @@ import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { connectionText as text } from "../../text/connections";
 import { text as base } from "../../text/en";
-import { Uses } from "./ConnectionStatus";
+import { UsageList } from "./ConnectionStatus";
 import { EditConnection } from "./EditConnection";
 import { SendToSource } from "./SendToSource";
 
@@ -25,21 +25,21 @@ export function ConnectionPage({ side, id }: { side: Side; id: string }) {
   return (
     <Page
       title={title}
-      also={title === id ? "" : id}
+      subtitle={title === id ? "" : id}
       actions={query.data && <Delete side={side} id={id} etag={query.data.etag} />}
     >
       {query.data && <Labels kind={side} id={id} document={query.data.document} />}
       <UsedBy side={side} id={id} />
       <Loaded query={query}>{(loaded) => <EditConnection side={side} id={id} loaded={loaded} />}</Loaded>
       {side === "sources" && query.data && <SendToSource id={id} document={query.data.document} />}
-      <HistoryPanel whose={side === "sources" ? { source: id } : { sink: id }} />
+      <HistoryPanel scope={side === "sources" ? { source: id } : { sink: id }} />
     </Page>
   );
 }
 
 function UsedBy({ side, id }: { side: Side; id: string }) {
-  const query = useQuery(usersQuery(side, id));
-  const uses = useConnectionUsage(side);
+  const query = useQuery(usedByQuery(side, id));
+  const usages = useConnectionUsage(side);
   return (
     <section aria-label={text.usedBy}>
       <Title order={2} mb="xs">
@@ -50,7 +50,7 @@ function UsedBy({ side, id }: { side: Side; id: string }) {
           workflows.length === 0 ? (
             <Text c="dimmed">{text.side[side].unused}</Text>
           ) : (
-            <Uses workflows={workflows} uses={uses?.get(id) ?? []} />
+            <UsageList workflows={workflows} usages={usages?.get(id) ?? []} />
           )
         }
       </Loaded>
@@ -63,14 +63,14 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
   const client = useQueryClient();
   const navigate = useNavigate();
   const strings = text.side[side];
-  const users = useQuery(usersQuery(side, id));
+  const usedBy = useQuery(usedByQuery(side, id));
   const remove = useMutation({
     mutationFn: (from: string) => deleteConnection(side, id, from),
     onSuccess: async () => {
       await navigate({ to: `/${side}` });
       client.removeQueries({ queryKey: [side, "one", id] });
       await client.invalidateQueries({ queryKey: [side] });
-      notifications.show({ message: text.gone(id) });
+      notifications.show({ message: text.deleted(id) });
     },
   });
   return (
@@ -87,7 +87,7 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
       </ActionButton>
       {pendingEtag !== undefined && (
         <Confirm
-          title={text.deleteTitle(strings.one, id)}
+          title={text.deleteTitle(strings.singular, id)}
           submit={base.action.delete}
           danger
           pending={remove.isPending}
@@ -96,9 +96,9 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
           onClose={() => setPendingEtag(undefined)}
         >
           <Text>{text.deleteText}</Text>
-          {users.data && users.data.length > 0 && (
+          {usedBy.data && usedBy.data.length > 0 && (
             <Text>
-              {text.usedBefore(users.data.length)} ({users.data.join(", ")})
+              {text.inUse(usedBy.data.length)} ({usedBy.data.join(", ")})
             </Text>
           )}
         </Confirm>

@@ -1,28 +1,28 @@
 import { Group, List, Stack, Text } from "@mantine/core";
 import { useNow } from "../../app/clock";
-import { span } from "../../format/time";
+import { formatDuration } from "../../format/time";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import type { ConnectionUsage } from "../../status/connectionUsage";
 import { HealthBadge } from "../../status/HealthBadge";
 import { connectionText } from "../../text/connections";
 
-const text = connectionText.use;
+const text = connectionText.usage;
 
 /** The worst status of a source or sink across its workflows. Renders nothing if it is unused. */
-export function ConnectionStatus({ uses }: { uses: readonly ConnectionUsage[] | undefined }) {
-  const [worst] = uses ?? [];
-  if (!uses || !worst) return "–";
-  const affected = uses.filter((use) => use.reason !== undefined).length;
+export function ConnectionStatus({ usages }: { usages: readonly ConnectionUsage[] | undefined }) {
+  const [worst] = usages ?? [];
+  if (!usages || !worst) return "–";
+  const affected = usages.filter((usage) => usage.reason !== undefined).length;
   return (
     <Stack gap={2}>
       <Group>
         <HealthBadge health={worst.health} />
       </Group>
-      <ConnectionError use={worst} />
+      <ConnectionError usage={worst} />
       {affected > 1 && (
         <Text size="xs" c="dimmed">
-          {text.affected(affected, uses.length)}
+          {text.affected(affected, usages.length)}
         </Text>
       )}
     </Stack>
@@ -30,13 +30,13 @@ export function ConnectionStatus({ uses }: { uses: readonly ConnectionUsage[] | 
 }
 
 /** The error, its duration and the backlog. */
-function ConnectionError({ use: { reason, sinceMs, waiting } }: { use: ConnectionUsage }) {
+function ConnectionError({ usage: { reason, sinceMs, waiting } }: { usage: ConnectionUsage }) {
   const now = useNow();
   if (reason === undefined) return null;
   const parts = [
-    sinceMs === undefined ? "" : text.since(span(now - sinceMs)),
+    sinceMs === undefined ? "" : text.since(formatDuration(now - sinceMs)),
     reason,
-    waiting === undefined || waiting === 0 ? "" : text.waiting(waiting),
+    waiting === undefined || waiting === 0 ? "" : text.backlog(waiting),
   ];
   return (
     <Text size="sm" style={{ overflowWrap: "anywhere" }}>
@@ -46,32 +46,32 @@ function ConnectionError({ use: { reason, sinceMs, waiting } }: { use: Connectio
 }
 
 /** The workflows that use a source or sink, with its status in each. */
-export function Uses({
+export function UsageList({
   workflows,
-  uses,
+  usages,
 }: {
   workflows: readonly string[];
-  uses: readonly ConnectionUsage[];
+  usages: readonly ConnectionUsage[];
 }) {
   const rank = (workflow: string) => {
-    const index = uses.findIndex((use) => use.workflow === workflow);
-    return index === -1 ? uses.length : index;
+    const index = usages.findIndex((usage) => usage.workflow === workflow);
+    return index === -1 ? usages.length : index;
   };
   return (
     <List listStyleType="none" spacing="xs">
       {workflows
         .toSorted((a, b) => rank(a) - rank(b))
         .map((workflow) => {
-          const use = uses[rank(workflow)];
+          const usage = usages[rank(workflow)];
           return (
             <List.Item key={workflow} data-workflow={workflow}>
               <Group gap="xs">
-                {use && <HealthBadge health={use.health} />}
+                {usage && <HealthBadge health={usage.health} />}
                 <LinkAnchor to="/workflows/$id" params={{ id: workflow }}>
                   {workflow}
                 </LinkAnchor>
               </Group>
-              {use && <ConnectionError use={use} />}
+              {usage && <ConnectionError usage={usage} />}
             </List.Item>
           );
         })}

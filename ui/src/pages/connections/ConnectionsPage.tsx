@@ -38,12 +38,12 @@ export function ConnectionsPage({ side, search }: { side: Side; search: FilterSe
         search={search}
         query={query}
         bulkActions={BULK_ACTIONS[side]}
-        rows={(rows, picked, pick) => (
-          <Rows side={side} rows={rows} within={search} picked={picked} pick={pick} />
+        rows={(rows, selected, onSelect) => (
+          <Rows side={side} rows={rows} filters={search} selected={selected} onSelect={onSelect} />
         )}
-        none={
-          <Empty title={base.state.none(strings.one)} action={<Create side={side} />}>
-            {strings.none}
+        emptyState={
+          <Empty title={base.state.none(strings.singular)} action={<Create side={side} />}>
+            {strings.emptyHint}
           </Empty>
         }
       />
@@ -62,7 +62,7 @@ function Create({ side }: { side: Side }) {
     );
   }
   return (
-    <Tooltip label={base.state.needs("Editor")}>
+    <Tooltip label={base.state.requiresRole("Editor")}>
       <Button data-disabled aria-disabled onClick={(event) => event.preventDefault()}>
         {label}
       </Button>
@@ -71,14 +71,14 @@ function Create({ side }: { side: Side }) {
 }
 
 function Name({ side, row }: { side: Side; row: Connection }) {
-  const { title, more } = namesOf(documentOf(row));
+  const { title, subtitle } = namesOf(documentOf(row));
   return (
     <div>
       <LinkAnchor to={`/${side}/$id`} params={{ id: row.id }} size="sm" fw={600}>
         {title}
       </LinkAnchor>
       <Text size="xs" c="dimmed" style={{ overflowWrap: "anywhere" }}>
-        {more}
+        {subtitle}
       </Text>
     </div>
   );
@@ -90,30 +90,35 @@ interface RowsProps {
   side: Side;
   rows: readonly Connection[];
   /** The active filters. */
-  within: FilterSearch;
-  picked: SelectedIds;
-  pick: (picked: SelectedIds) => void;
+  filters: FilterSearch;
+  selected: SelectedIds;
+  onSelect: (selected: SelectedIds) => void;
 }
 
-function Rows({ side, rows, within, picked, pick }: RowsProps) {
+function Rows({ side, rows, filters, selected, onSelect }: RowsProps) {
   const { data: connectors } = useQuery(connectorsQuery);
-  const uses = useConnectionUsage(side);
+  const usages = useConnectionUsage(side);
   const kind = (type: string) =>
-    connectors?.find((each) => `${each.direction}s` === side && each.type === type)?.title ?? type;
+    connectors?.find((connector) => `${connector.direction}s` === side && connector.type === type)?.title ??
+    type;
   const columns: Column<Connection>[] = [
-    checkboxColumn({ nameOf: idOf, picked, pick }),
+    checkboxColumn({ idOf, selected, onSelect }),
     {
       key: "name",
       label: text.column.id,
       cell: (row) => (
-        <LabeledName kind={side} row={row} within={within}>
+        <LabeledName kind={side} row={row} filters={filters}>
           <Name side={side} row={row} />
         </LabeledName>
       ),
     },
     { key: "kind", label: text.column.type, cell: (row) => kind(row.type) },
-    { key: "state", label: text.column.state, cell: (row) => <ConnectionStatus uses={uses?.get(row.id)} /> },
-    { key: "changed", label: text.column.changed, cell: (row) => <Ago ms={row.changed_at} /> },
+    {
+      key: "state",
+      label: text.column.state,
+      cell: (row) => <ConnectionStatus usages={usages?.get(row.id)} />,
+    },
+    { key: "changed", label: text.column.updated, cell: (row) => <Ago ms={row.changed_at} /> },
   ];
   return <StackTable label={text.side[side].title} rows={rows} columns={columns} rowKey={idOf} />;
 }

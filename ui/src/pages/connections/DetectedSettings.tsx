@@ -8,14 +8,14 @@ import { member, parseExact, printExact, scalar, type JsonObject } from "../../f
 import { connectionText as text } from "../../text/connections";
 
 /** Debounce delay before probing. */
-const PAUSE_MS = 400;
+const DEBOUNCE_MS = 400;
 
 /** The key that names the input of each source type whose probe is cheap and has no side effects. */
-const NAMED_BY: Readonly<Record<string, string>> = { file: "local_path" };
+const PROBED_KEYS: Readonly<Record<string, string>> = { file: "local_path" };
 
 /** The field below which probe results are shown; `undefined` for types that are not probed. */
 export function probedField(side: Side, value: JsonObject): string | undefined {
-  const key = side === "sources" ? NAMED_BY[scalar(member(value, "type"))] : undefined;
+  const key = side === "sources" ? PROBED_KEYS[scalar(member(value, "type"))] : undefined;
   return key !== undefined && scalar(member(member(value, "config"), key)) !== ""
     ? `/config/${key}`
     : undefined;
@@ -24,7 +24,7 @@ export function probedField(side: Side, value: JsonObject): string | undefined {
 /** Shows what the node detects at the source's location as the user types. */
 export function DetectedSettings({ value }: { value: JsonObject }) {
   const can = useCan()(OPERATIONS.sources.test);
-  const [debouncedConfig] = useDebouncedValue(printExact(value), PAUSE_MS);
+  const [debouncedConfig] = useDebouncedValue(printExact(value), DEBOUNCE_MS);
   const { data } = useQuery({
     queryKey: ["sources", "found", debouncedConfig],
     queryFn: () => testConnection("sources", parseExact(debouncedConfig) as JsonObject),
@@ -36,7 +36,7 @@ export function DetectedSettings({ value }: { value: JsonObject }) {
   return (
     <Stack gap={4} role="status" data-testid="found" fz="sm" style={{ overflowWrap: "anywhere" }}>
       <Text size="sm" fw={600}>
-        {data.ok ? text.found.title : text.found.nothing}
+        {data.ok ? text.detected.title : text.detected.unreadable}
       </Text>
       {data.message.split("\n").map((line) => (
         <div key={line}>

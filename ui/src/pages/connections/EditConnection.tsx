@@ -22,7 +22,7 @@ import { Ago } from "../../components/Time";
 import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
 import { ConnectionForm } from "./ConnectionForm";
-import { SavedForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
+import { SubmitForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 
 /** Edits and tests a source or sink. The edit is tied to the version that it started from (D2). */
 export function EditConnection({ side, id, loaded }: { side: Side; id: string; loaded: LoadedConnection }) {
@@ -30,15 +30,17 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
   const client = useQueryClient();
   const { data: connectors } = useQuery(connectorsQuery);
   const [draft, setDraft] = useDraft<JsonObject>(`${side}/${id}`);
-  const [round, setRound] = useState(0);
+  const [resetKey, setResetKey] = useState(0);
   const value = draft?.value ?? loaded.document;
   const type = scalar(member(value, "type"));
-  const connector = connectors?.find((each) => `${each.direction}s` === side && each.type === type);
+  const connector = connectors?.find(
+    (connector) => `${connector.direction}s` === side && connector.type === type,
+  );
 
   const done = async () => {
     await client.invalidateQueries({ queryKey: [side] });
     setDraft(undefined);
-    setRound((before) => before + 1);
+    setResetKey((before) => before + 1);
   };
   const save = useMutation({
     mutationFn: (etag: string) => saveEdit(side, id, { value, base: draft?.base ?? loaded.document, etag }),
@@ -53,41 +55,41 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
     queryFn: () => readConnection(side, id),
     enabled: stale,
   });
-  const joined =
+  const merged =
     stale && draft && theirs.data && mergeDocuments(draft.base, draft.value, theirs.data.document);
-  const trying = useConnectionTest(side, value, save);
+  const form = useConnectionTest(side, value, save);
   const etag = draft?.etag ?? loaded.etag;
   if (connectors === undefined) return null;
   return (
-    <SavedForm trying={trying} saves="update" onSave={() => save.mutate(etag)}>
+    <SubmitForm form={form} operation="update" onSave={() => save.mutate(etag)}>
       <Group gap="xs">
         <Text fw={600}>{connector?.title ?? type}</Text>
         <Text size="sm" c="dimmed">
           <ServerMessage>{connector?.summary ?? ""}</ServerMessage>
         </Text>
         <Text size="sm" c="dimmed">
-          {text.column.changed} <Ago ms={loaded.changedAt} />
+          {text.column.updated} <Ago ms={loaded.changedAt} />
         </Text>
       </Group>
       <ConnectionForm
-        key={`${round} ${etag}`}
+        key={`${resetKey} ${etag}`}
         side={side}
         connector={connector}
         value={value}
         onChange={(next) => setDraft({ value: next, base: draft?.base ?? loaded.document, etag })}
-        problems={trying.problems}
+        problems={form.problems}
         readOnly={!can(OPERATIONS[side].update)}
-        fresh={false}
+        isNew={false}
       />
-      {joined && (
+      {merged && (
         <Conflict
           pending={save.isPending}
           onMerge={() => {
             save.reset();
-            setDraft({ value: joined.document, base: theirs.data.document, etag: theirs.data.etag });
+            setDraft({ value: merged.document, base: theirs.data.document, etag: theirs.data.etag });
           }}
-          onKeep={() => save.mutate(theirs.data.etag)}
-          onTake={() => {
+          onKeepMine={() => save.mutate(theirs.data.etag)}
+          onUseTheirs={() => {
             save.reset();
             void done();
           }}
@@ -96,18 +98,18 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
             base={printExact(draft.base)}
             mine={printExact(draft.value)}
             theirs={printExact(theirs.data.document)}
-            clashes={joined.clashes}
+            conflicts={merged.conflicts}
           />
         </Conflict>
       )}
-      <SaveAndTest trying={trying} saves="update" isReported={stale && draft !== undefined}>
+      <SaveAndTest form={form} operation="update" hideError={stale && draft !== undefined}>
         {draft && (
           <ActionButton
             operation={OPERATIONS[side].update}
             variant="subtle"
             onClick={() => {
               save.reset();
-              trying.test.reset();
+              form.test.reset();
               void done();
             }}
           >
@@ -116,10 +118,10 @@ export function EditConnection({ side, id, loaded }: { side: Side; id: string; l
         )}
         {draft && (
           <Text size="sm" role="status">
-            {text.dirty}. {text.dirtyKept}
+            {text.dirty}. {text.dirtyHint}
           </Text>
         )}
       </SaveAndTest>
-    </SavedForm>
+    </SubmitForm>
   );
 }

@@ -1,7 +1,13 @@
 import { Button, Group, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
-import { createConnection, createNamed, OPERATIONS, type Connector, type Side } from "../../api/connections";
+import {
+  createConnection,
+  createWithFreeId,
+  OPERATIONS,
+  type Connector,
+  type Side,
+} from "../../api/connections";
 import { useCan } from "../../app/session";
 import { useDraft } from "../../forms/drafts";
 import { newIdOf } from "../../format/connection";
@@ -9,19 +15,19 @@ import { member, type JsonObject } from "../../format/exact";
 import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
 import { ConnectionForm } from "./ConnectionForm";
-import { SavedForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
+import { SubmitForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 
 /** Creates a source or sink of one type, with an optional connection test. */
 export function NewConnection({
   side,
   connector,
-  onOther,
-  onMade,
+  onChangeConnector,
+  onCreated,
 }: {
   side: Side;
   connector: Connector;
-  onOther: () => void;
-  onMade: (id: string) => void;
+  onChangeConnector: () => void;
+  onCreated: (id: string) => void;
 }) {
   const can = useCan();
   const client = useQueryClient();
@@ -31,25 +37,25 @@ export function NewConnection({
   const save = useMutation({
     mutationFn: () =>
       member(value, "id") === undefined
-        ? createNamed(side, value, newIdOf(value))
+        ? createWithFreeId(side, value, newIdOf(value))
         : createConnection(side, value),
     onSuccess: async (created) => {
       setDraft(undefined);
       await client.invalidateQueries({ queryKey: [side] });
-      notifications.show({ message: `${text.made}: ${created.id}` });
-      onMade(created.id);
+      notifications.show({ message: `${text.created}: ${created.id}` });
+      onCreated(created.id);
     },
   });
-  const trying = useConnectionTest(side, value, save);
+  const form = useConnectionTest(side, value, save);
   return (
-    <SavedForm trying={trying} saves="create" onSave={() => save.mutate()}>
+    <SubmitForm form={form} operation="create" onSave={() => save.mutate()}>
       <Group gap="xs">
         <Text fw={600}>{connector.title}</Text>
         <Text size="sm" c="dimmed">
           <ServerMessage>{connector.summary}</ServerMessage>
         </Text>
-        <Button size="compact-sm" variant="subtle" onClick={onOther}>
-          {text.otherKind}
+        <Button size="compact-sm" variant="subtle" onClick={onChangeConnector}>
+          {text.changeConnector}
         </Button>
       </Group>
       <ConnectionForm
@@ -57,11 +63,11 @@ export function NewConnection({
         connector={connector}
         value={value}
         onChange={(next) => setDraft({ value: next, base: empty, etag: "" })}
-        problems={trying.problems}
+        problems={form.problems}
         readOnly={!can(OPERATIONS[side].create)}
-        fresh
+        isNew
       />
-      <SaveAndTest trying={trying} saves="create" />
-    </SavedForm>
+      <SaveAndTest form={form} operation="create" />
+    </SubmitForm>
   );
 }

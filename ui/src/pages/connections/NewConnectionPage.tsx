@@ -18,18 +18,18 @@ export function NewConnectionPage({ side, type }: { side: Side; type: string | u
     <Page title={text.side[side].create}>
       <Loaded query={query}>
         {(connectors) => {
-          const ours = connectors.filter((each) => `${each.direction}s` === side);
-          const chosen = ours.find((each) => each.type === type);
-          return chosen ? (
+          const available = connectors.filter((connector) => `${connector.direction}s` === side);
+          const selected = available.find((item) => item.type === type);
+          return selected ? (
             <NewConnection
-              key={chosen.type}
+              key={selected.type}
               side={side}
-              connector={chosen}
-              onOther={() => choose(undefined)}
-              onMade={(id) => void navigate({ to: `/${side}/$id`, params: { id } })}
+              connector={selected}
+              onChangeConnector={() => choose(undefined)}
+              onCreated={(id) => void navigate({ to: `/${side}/$id`, params: { id } })}
             />
           ) : (
-            <Kinds connectors={ours} onChoose={choose} />
+            <ConnectorGrid connectors={available} onChoose={choose} />
           );
         }}
       </Loaded>
@@ -37,7 +37,7 @@ export function NewConnectionPage({ side, type }: { side: Side; type: string | u
   );
 }
 
-function Kinds({
+function ConnectorGrid({
   connectors,
   onChoose,
 }: {
@@ -48,26 +48,26 @@ function Kinds({
     <Stack gap="sm">
       <Text>{text.choose}</Text>
       <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }}>
-        {connectors.map((each) => (
+        {connectors.map((connector) => (
           <Card
-            key={each.type}
+            key={connector.type}
             component="button"
             type="button"
             className="choice"
             withBorder
             p="sm"
-            onClick={() => onChoose(each.type)}
+            onClick={() => onChoose(connector.type)}
           >
             <Group justify="space-between" gap="xs">
-              <Text fw={600}>{each.title}</Text>
-              {each.stability !== "stable" && (
+              <Text fw={600}>{connector.title}</Text>
+              {connector.stability !== "stable" && (
                 <Badge variant="outline" color="gray" tt="none">
-                  {each.stability}
+                  {connector.stability}
                 </Badge>
               )}
             </Group>
             <Text size="sm" c="dimmed">
-              <ServerMessage>{each.summary}</ServerMessage>
+              <ServerMessage>{connector.summary}</ServerMessage>
             </Text>
           </Card>
         ))}

@@ -24,29 +24,29 @@ interface Save {
 export function useConnectionTest(side: Side, value: JsonObject, save: Save) {
   const test = useMutation({ mutationFn: () => testConnection(side, value) });
   const failed = save.error ?? test.error;
-  return { side, save, test, failed, problems: failed ? attachToFields(asProblem(failed).at) : [] };
+  return { side, save, test, failed, problems: failed ? attachToFields(asProblem(failed).errors) : [] };
 }
 
 /** A form that is saved by its button or by Enter in any field. */
-export function SavedForm({
-  trying,
-  saves,
+export function SubmitForm({
+  form,
+  operation,
   onSave,
   children,
 }: {
-  trying: ReturnType<typeof useConnectionTest>;
-  saves: "create" | "update";
+  form: ReturnType<typeof useConnectionTest>;
+  operation: "create" | "update";
   onSave: () => void;
   children: ReactNode;
 }) {
-  const can = useCan()(OPERATIONS[trying.side][saves]);
+  const can = useCan()(OPERATIONS[form.side][operation]);
   return (
     <form
       noValidate
       onSubmit={(event) => {
         event.preventDefault();
-        if (!can || trying.save.isPending) return;
-        trying.test.reset();
+        if (!can || form.save.isPending) return;
+        form.test.reset();
         onSave();
       }}
     >
@@ -58,25 +58,25 @@ export function SavedForm({
 }
 
 interface Props {
-  trying: ReturnType<typeof useConnectionTest>;
+  form: ReturnType<typeof useConnectionTest>;
   /** The API operation used to save. */
-  saves: "create" | "update";
+  operation: "create" | "update";
   /** The error is shown elsewhere. */
-  isReported?: boolean;
+  hideError?: boolean;
   /** Additional actions. */
   children?: ReactNode;
 }
 
 /** The save and test buttons, and their results. */
-export function SaveAndTest({ trying, saves, isReported = false, children }: Props) {
-  const { side, save, test, failed, problems } = trying;
+export function SaveAndTest({ form, operation, hideError = false, children }: Props) {
+  const { side, save, test, failed, problems } = form;
   return (
     <>
-      <Problems title={text.problems} problems={problems} onGo={focusField} />
-      {failed != null && problems.length === 0 && !isReported && <ErrorAlert error={failed} />}
+      <Problems title={text.problems} problems={problems} onNavigate={focusField} />
+      {failed != null && problems.length === 0 && !hideError && <ErrorAlert error={failed} />}
       {test.data && <ConnectionTestResult probe={test.data} />}
       <Group gap="xs">
-        <ActionButton operation={OPERATIONS[side][saves]} loading={save.isPending} type="submit">
+        <ActionButton operation={OPERATIONS[side][operation]} loading={save.isPending} type="submit">
           {base.action.save}
         </ActionButton>
         <ActionButton

@@ -1,6 +1,6 @@
 import { Box } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { usersQuery } from "../../api/connections";
+import { usedByQuery } from "../../api/connections";
 import { workflowQuery } from "../../api/workflows";
 import type { JsonObject } from "../../format/exact";
 import { SendTestMessage } from "../workflow/SourceEndpoints";
@@ -8,12 +8,12 @@ import { entryPoint, type EntryPoint } from "../workflow/entry-point";
 
 /** The endpoint of a push source that a workflow uses. */
 export function SendToSource({ id, document }: { id: string; document: JsonObject }) {
-  const { data: [workflow] = [] } = useQuery(usersQuery("sources", id));
+  const { data: [workflow] = [] } = useQuery(usedByQuery("sources", id));
   const entry = entryPoint(document);
-  return entry && workflow !== undefined && <Through workflow={workflow} entry={entry} />;
+  return entry && workflow !== undefined && <SendViaWorkflow workflow={workflow} entry={entry} />;
 }
 
-function Through({ workflow, entry }: { workflow: string; entry: EntryPoint }) {
+function SendViaWorkflow({ workflow, entry }: { workflow: string; entry: EntryPoint }) {
   const { data: loaded } = useQuery(workflowQuery(workflow));
   return (
     loaded && (

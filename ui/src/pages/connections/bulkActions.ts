@@ -6,7 +6,7 @@ import { connectionText } from "../../text/connections";
 
 const { effect, used } = connectionText.bulk;
 
-const tested = (side: Side, id: string) =>
+const testOne = (side: Side, id: string) =>
   attempt(async () => {
     const { ok, step, message, findings } = await testSaved(side, id);
     const reason = message || findings?.map(({ text }) => text).join(" ");
@@ -14,7 +14,7 @@ const tested = (side: Side, id: string) =>
   });
 
 /** The server rejects deleting one that a workflow uses. */
-const deleted = (side: Side, id: string) =>
+const deleteOne = (side: Side, id: string) =>
   attempt(
     async () => {
       const { etag } = await readConnection(side, id);
@@ -29,14 +29,14 @@ const bulkActionsOf = (side: Side): readonly BulkAction[] => [
     verb: bulkText.verb.test,
     operation: OPERATIONS[side].testSaved,
     effect: effect.test,
-    act: (id) => tested(side, id),
+    run: (id) => testOne(side, id),
   },
   {
     verb: bulkText.verb.delete,
     operation: OPERATIONS[side].delete,
     effect: effect.delete,
     danger: true,
-    act: (id) => deleted(side, id),
+    run: (id) => deleteOne(side, id),
   },
 ];
 

@@ -3,16 +3,16 @@ import { expect, test } from "vitest";
 import type { Connector } from "../../api/connections";
 import type { Schema } from "../../forms/schema";
 import { scalar } from "../../format/exact";
-import { deliveryOf } from "./delivery";
+import { deliverySchema } from "./delivery";
 
 const MANUAL = readFileSync("../docs/workflows.md", "utf8");
 
 /** Keys in the manual's notation (`batch.messages`), with their defaults. */
 function defaults(schema: Schema | undefined, before = ""): [string, string][] {
-  return Object.entries(schema?.properties ?? {}).flatMap(([name, each]) =>
-    each.properties
-      ? defaults(each, `${before}${name}.`)
-      : [[`${before}${name}`, scalar(each.default)] as [string, string]],
+  return Object.entries(schema?.properties ?? {}).flatMap(([name, value]) =>
+    value.properties
+      ? defaults(value, `${before}${name}.`)
+      : [[`${before}${name}`, scalar(value.default)] as [string, string]],
   );
 }
 
@@ -22,20 +22,21 @@ const tableRow = (key: string) =>
     ?.replaceAll(/(\d),(?=\d)/g, "$1");
 
 test("the form's delivery defaults match the manual", () => {
-  for (const [key, value] of defaults(deliveryOf("sinks", undefined))) expect(tableRow(key)).toContain(value);
+  for (const [key, value] of defaults(deliverySchema("sinks", undefined)))
+    expect(tableRow(key)).toContain(value);
 });
 
 test("the form's oversized message options match the manual", () => {
-  const item = MANUAL.split(/\n(?=- |\n)/).find((each) => each.startsWith("- `on_oversized`"));
-  const { on_oversized: field } = deliveryOf("sources", undefined)?.properties ?? {};
+  const item = MANUAL.split(/\n(?=- |\n)/).find((item) => item.startsWith("- `on_oversized`"));
+  const { on_oversized: field } = deliverySchema("sources", undefined)?.properties ?? {};
   expect(item).toContain(`\`${scalar(field?.default)}\`, the default`);
-  for (const each of field?.oneOf ?? []) expect(item).toContain(`\`${scalar(each.const)}\``);
+  for (const entry of field?.oneOf ?? []) expect(item).toContain(`\`${scalar(entry.const)}\``);
 });
 
 test("a connector's own batch size is shown as the default", () => {
   const batch = { messages: 65_536, bytes: 8_388_608 };
-  const own = defaults(deliveryOf("sinks", { promises: { batch } } as unknown as Connector));
-  const sizes = own.filter(([key]) => /messages|bytes/.test(key));
+  const custom = defaults(deliverySchema("sinks", { promises: { batch } } as unknown as Connector));
+  const sizes = custom.filter(([key]) => /messages|bytes/.test(key));
   expect(sizes).toEqual([
     ["batch.messages", "65536"],
     ["batch.bytes", "8388608"],

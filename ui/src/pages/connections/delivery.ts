@@ -7,20 +7,20 @@ import { deliveryText as text } from "../../text/delivery";
 const BATCH = { messages: 500, bytes: 1_048_576 } as const;
 
 /** The schema of the settings outside `config`; `undefined` if none applies to the connector. */
-export function deliveryOf(side: Side, connector: Connector | undefined): Schema | undefined {
-  if (side === "sinks") return ofSinks(connector);
+export function deliverySchema(side: Side, connector: Connector | undefined): Schema | undefined {
+  if (side === "sinks") return sinkSchema(connector);
   // A push source rejects an oversized message, so the sender keeps it.
-  return member(connector?.promises as Json | undefined, "push") === true ? undefined : OF_SOURCES;
+  return member(connector?.promises as Json | undefined, "push") === true ? undefined : SOURCE_SCHEMA;
 }
 
-const OF_SOURCES: Schema = {
+const SOURCE_SCHEMA: Schema = {
   type: "object",
   properties: {
     on_oversized: {
       oneOf: [
         {
           const: "dead_letter",
-          description: text.oversizedDead,
+          description: text.oversizedDeadLetter,
         },
         { const: "stop", description: text.oversizedStop },
       ],
@@ -31,9 +31,9 @@ const OF_SOURCES: Schema = {
 };
 
 /** The schema is the same for all sinks, but some connectors have their own default batch size. */
-function ofSinks(connector: Connector | undefined): Schema {
-  const own = member(connector?.promises as Json | undefined, "batch");
-  const size = (name: keyof typeof BATCH) => member(own, name) ?? BATCH[name];
+function sinkSchema(connector: Connector | undefined): Schema {
+  const connectorBatch = member(connector?.promises as Json | undefined, "batch");
+  const size = (name: keyof typeof BATCH) => member(connectorBatch, name) ?? BATCH[name];
   return {
     type: "object",
     properties: {
@@ -73,7 +73,7 @@ function ofSinks(connector: Connector | undefined): Schema {
       on_outage: {
         oneOf: [
           { const: "wait", description: text.outageWait },
-          { const: "dead_letter", description: text.outageDead },
+          { const: "dead_letter", description: text.outageDeadLetter },
         ],
         default: "wait",
         description: text.outage,

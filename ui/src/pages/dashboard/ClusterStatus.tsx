@@ -9,16 +9,17 @@ import { bytes, count } from "../../format/numbers";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { dashboardText } from "../../text/dashboard";
 import { nearlyFull } from "./order";
-import { quorum } from "./quorum";
+import { summarizeQuorum } from "./quorum";
 
 /** Statuses returned by a node that lacks the feature. They are not errors. */
-const WITHOUT = [404, 409, 422];
+const UNSUPPORTED_STATUSES = [404, 409, 422];
 
-const isFailure = (error: unknown) => error != null && !WITHOUT.includes(asProblem(error).status);
+const isFailure = (error: unknown) =>
+  error != null && !UNSUPPORTED_STATUSES.includes(asProblem(error).status);
 
 /** The node count and remaining fault tolerance. */
 export function ClusterLine() {
-  const query = useQuery({ ...clusterQuery, select: quorum });
+  const query = useQuery({ ...clusterQuery, select: summarizeQuorum });
   if (!query.data)
     return isFailure(query.error) ? (
       <ErrorAlert error={query.error} retry={() => void query.refetch()} />
@@ -27,7 +28,7 @@ export function ClusterLine() {
         &nbsp;
       </Text>
     );
-  const { alarming, sentence } = query.data;
+  const { needsAttention, sentence } = query.data;
   const line = (
     <Group gap={6} wrap="nowrap" align="flex-start">
       <IconAffiliate size={18} aria-hidden style={{ flexShrink: 0 }} />
@@ -39,7 +40,7 @@ export function ClusterLine() {
       </Text>
     </Group>
   );
-  if (!alarming) return line;
+  if (!needsAttention) return line;
   return (
     <Alert color="red" icon={<IconAlertTriangle />} p="xs" data-testid="quorum">
       {line}
@@ -53,14 +54,14 @@ export function OrphanedBacklogs() {
   if (isFailure(error) && !data) return <ErrorAlert error={error} retry={() => void refetch()} />;
   const orphaned = data?.data.filter((stream) => stream.stranded && !stream.barred) ?? [];
   if (orphaned.length === 0) return null;
-  const strings = dashboardText.stranded;
+  const strings = dashboardText.orphaned;
   return (
     <ClusterProblem
       name="stranded"
       color="red"
       title={strings.title(orphaned.length)}
       hint={strings.hint}
-      more={strings.more}
+      linkLabel={strings.more}
     >
       {orphaned.slice(0, 10).map(({ workflow, node, stream, messages }) => (
         <List.Item key={`${node} ${stream}`}>{strings.stream(workflow, node, count(messages))}</List.Item>
@@ -71,18 +72,21 @@ export function OrphanedBacklogs() {
 
 /** Nearly full disks, fullest first, as a warning before messages are rejected. */
 export function FullDisks() {
-  const { data: tight = [] } = useQuery({ ...clusterQuery, select: ({ members }) => nearlyFull(members) });
-  if (tight.length === 0) return null;
+  const { data: fullNodes = [] } = useQuery({
+    ...clusterQuery,
+    select: ({ members }) => nearlyFull(members),
+  });
+  if (fullNodes.length === 0) return null;
   const strings = dashboardText.disks;
   return (
     <ClusterProblem
       name="disks"
       color="yellow"
-      title={strings.title(tight.length)}
+      title={strings.title(fullNodes.length)}
       hint={strings.hint}
-      more={strings.more}
+      linkLabel={strings.more}
     >
-      {tight.map(({ id, name, disk }) => (
+      {fullNodes.map(({ id, name, disk }) => (
         <List.Item key={id}>{strings.disk(name, bytes(disk.free_bytes), bytes(disk.total_bytes))}</List.Item>
       ))}
     </ClusterProblem>
@@ -96,19 +100,19 @@ interface ClusterProblemProps {
   /** The impact and the remedy. */
   hint: string;
   /** The label of the link to details. */
-  more: string;
+  linkLabel: string;
   children: ReactNode;
 }
 
 /** A node-level problem, with the affected items. */
-function ClusterProblem({ name, color, title, hint, more, children }: ClusterProblemProps) {
+function ClusterProblem({ name, color, title, hint, linkLabel, children }: ClusterProblemProps) {
   return (
     <Alert color={color} icon={<IconAlertTriangle />} title={title} data-testid={name}>
       <Stack gap="xs">
         <List size="sm">{children}</List>
         <Text size="sm">{hint}</Text>
         <Anchor component={Link} to="/cluster" size="sm" c="inherit" underline="always">
-          {more}
+          {linkLabel}
         </Anchor>
       </Stack>
     </Alert>

@@ -16,24 +16,24 @@ import { WorkflowTable } from "./WorkflowTable";
 import { ClusterLine, FullDisks, OrphanedBacklogs } from "./ClusterStatus";
 import { RecentEvents } from "./RecentEvents";
 import { KeyMetrics } from "./KeyMetrics";
-import { grouped } from "./order";
+import { groupWorkflows } from "./order";
 import { OverallStatus } from "./OverallStatus";
 import { WorkflowCard } from "./WorkflowCard";
 
 /** Maximum workflows shown per group. Those that need attention get the higher limit. */
-const SHOWN = { attention: 200, calm: 50 };
+const MAX_SHOWN = { attention: 200, other: 50 };
 
 /** A one-line summary of each workflow, with problems first. */
 export function DashboardPage() {
   const query = useQuery(overviewQuery);
   return (
     <Page title={text.nav.dashboard}>
-      <Loaded query={query}>{({ data }) => <Verdicts workflows={data} />}</Loaded>
+      <Loaded query={query}>{({ data }) => <Overview workflows={data} />}</Loaded>
     </Page>
   );
 }
 
-function Verdicts({ workflows }: { workflows: readonly WorkflowBrief[] }) {
+function Overview({ workflows }: { workflows: readonly WorkflowBrief[] }) {
   const summarized = useSummarized(workflows);
   const { range } = useHistorySearch("12h");
   if (summarized.length === 0)
@@ -43,7 +43,7 @@ function Verdicts({ workflows }: { workflows: readonly WorkflowBrief[] }) {
         <NoWorkflows />
       </>
     );
-  const { attention, inOrder, notRunning } = grouped(summarized);
+  const { attention, healthy, notRunning } = groupWorkflows(summarized);
   return (
     <>
       <Text fw={600} size="lg" role="status" data-testid="summary">
@@ -52,13 +52,13 @@ function Verdicts({ workflows }: { workflows: readonly WorkflowBrief[] }) {
       <OverallStatus attention={attention} all={summarized} />
       <Nodes />
       <KeyMetrics summarized={summarized} range={range} />
-      <Section title={dashboardText.attention} summarized={attention} limit={SHOWN.attention}>
-        {(shown) => shown.map((each) => <WorkflowCard key={each.workflow.id} {...each} />)}
+      <Section title={dashboardText.attention} summarized={attention} limit={MAX_SHOWN.attention}>
+        {(shown) => shown.map((item) => <WorkflowCard key={item.workflow.id} {...item} />)}
       </Section>
       <RecentEvents />
-      {[[dashboardText.inOrder, inOrder] as const, [dashboardText.notRunning, notRunning] as const].map(
-        ([title, calm]) => (
-          <Section key={title} title={title} summarized={calm} limit={SHOWN.calm}>
+      {[[dashboardText.healthy, healthy] as const, [dashboardText.notRunning, notRunning] as const].map(
+        ([title, group]) => (
+          <Section key={title} title={title} summarized={group} limit={MAX_SHOWN.other}>
             {(shown) => <WorkflowTable title={title} summarized={shown} />}
           </Section>
         ),
@@ -108,7 +108,7 @@ function Section({
 function NoWorkflows() {
   const can = useCan();
   const strings = dashboardText.empty;
-  const title = text.state.none(strings.what);
+  const title = text.state.none(strings.noun);
   if (!can("createWorkflow"))
     return (
       <Empty title={title}>

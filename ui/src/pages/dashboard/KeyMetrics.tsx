@@ -5,18 +5,18 @@ import { clusterQuery, type Cluster } from "../../api/cluster";
 import { historyQuery, type History, type Range } from "../../api/history";
 import type { SummarizedWorkflow } from "../../app/summaries";
 import { bytes, count, rate } from "../../format/numbers";
-import { span } from "../../format/time";
+import { formatDuration } from "../../format/time";
 import { trimLeadingGap, rates } from "../../history/curves";
 import { Sparkline } from "../../history/Sparkline";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { dashboardText } from "../../text/dashboard";
 import { byFreeSpace, totals } from "./order";
 
-const strings = dashboardText.numbers;
+const strings = dashboardText.keyMetrics;
 
-const LOOK = (
+const DEAD_LETTERS_LINK = (
   <LinkAnchor to="/dead-letters" size="xs">
-    {strings.look}
+    {strings.viewDeadLetters}
   </LinkAnchor>
 );
 
@@ -24,11 +24,14 @@ const LOOK = (
 function fullestDisk({ members }: Cluster) {
   const [node] = byFreeSpace(members);
   return (
-    node && { free: bytes(node.disk.free_bytes), of: strings.of(bytes(node.disk.total_bytes), node.name) }
+    node && {
+      free: bytes(node.disk.free_bytes),
+      total: strings.diskTotal(bytes(node.disk.total_bytes), node.name),
+    }
   );
 }
 
-function linesOf(history: History) {
+function sparklinesOf(history: History) {
   const { taken, waiting, dead_letters: dead, free_bytes: free } = history.whole;
   const line = (values: readonly (number | null | undefined)[]) => values.map((value) => value ?? null);
   return { taken: rates(history, taken), waiting: line(waiting), dead: line(dead), free: free && line(free) };
@@ -44,27 +47,29 @@ export function KeyMetrics({
 }) {
   const { data: history } = useQuery({ ...historyQuery({}, range), select: trimLeadingGap });
   const { data: fullest } = useQuery({ ...clusterQuery, select: fullestDisk });
-  const lines = useMemo(() => history && linesOf(history), [history]);
-  const now = totals(summarized);
+  const lines = useMemo(() => history && sparklinesOf(history), [history]);
+  const current = totals(summarized);
   return (
     <SimpleGrid cols={{ base: 2, md: 4 }} spacing="xs" component="section" aria-label={strings.title}>
-      <Figure name={strings.in} value={rate(now.inRate)} values={lines?.taken}>
-        {strings.out(rate(now.outRate))}
-      </Figure>
-      <Figure name={strings.waiting} value={count(now.waiting)} values={lines?.waiting}>
-        {now.oldestMs === undefined ? strings.nothingOld : strings.oldest(span(now.oldestMs))}
-      </Figure>
-      <Figure name={strings.dead} value={count(now.dead)} values={lines?.dead}>
-        {LOOK}
-      </Figure>
-      <Figure name={strings.disk} value={fullest?.free ?? "–"} values={lines?.free}>
-        {fullest?.of}
-      </Figure>
+      <Metric name={strings.in} value={rate(current.inRate)} values={lines?.taken}>
+        {strings.out(rate(current.outRate))}
+      </Metric>
+      <Metric name={strings.backlog} value={count(current.waiting)} values={lines?.waiting}>
+        {current.oldestMs === undefined
+          ? strings.backlogHint
+          : strings.oldest(formatDuration(current.oldestMs))}
+      </Metric>
+      <Metric name={strings.deadLetters} value={count(current.deadLetters)} values={lines?.dead}>
+        {DEAD_LETTERS_LINK}
+      </Metric>
+      <Metric name={strings.disk} value={fullest?.free ?? "–"} values={lines?.free}>
+        {fullest?.total}
+      </Metric>
     </SimpleGrid>
   );
 }
 
-const Figure = memo(function Figure({
+const Metric = memo(function Metric({
   name,
   value,
   values,

@@ -10,7 +10,7 @@ import { historyText } from "../../text/history";
 
 /** Recent events. */
 export const RecentEvents = memo(function RecentEvents() {
-  const { range, atMs, setRange, pick } = useHistorySearch("12h");
+  const { range, atMs, setRange, selectTime } = useHistorySearch("12h");
   const query = useQuery(timelineQuery(undefined, range));
   return (
     <Stack gap="xs" component="section" aria-label={historyText.title}>
@@ -22,9 +22,14 @@ export const RecentEvents = memo(function RecentEvents() {
         {({ data, nodes }) => (
           <>
             {atMs !== undefined && (
-              <EventDetails atMs={atMs} workflow={undefined} events={data} onClose={() => pick(undefined)} />
+              <EventDetails
+                atMs={atMs}
+                workflow={undefined}
+                events={data}
+                onClose={() => selectTime(undefined)}
+              />
             )}
-            <Timeline events={data} nodes={nodes} onPick={pick} />
+            <Timeline events={data} nodes={nodes} onPick={selectTime} />
           </>
         )}
       </Loaded>

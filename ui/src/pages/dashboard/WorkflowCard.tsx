@@ -17,7 +17,7 @@ export function WorkflowCard(summarized: SummarizedWorkflow) {
   const status = statusOf(summarized);
   const nameOf = useNameOf();
   const lagging = status?.sinks.filter((sink) => sink.lagging && sink.blocked == null) ?? [];
-  const strings = dashboardText.figures;
+  const strings = dashboardText.columns;
   return (
     <Card withBorder p="sm">
       <div className={classes["card"]}>
@@ -35,37 +35,37 @@ export function WorkflowCard(summarized: SummarizedWorkflow) {
           )}
         </Stack>
         <dl className={classes["figures"]}>
-          <Figure name={strings.in}>{rate(metrics?.inRate)}</Figure>
-          <Figure name={strings.out}>{rate(slowest(metrics?.outRates))}</Figure>
-          <Figure name={strings.waiting}>{count(status ? waitingMessages(status) : null)}</Figure>
-          <Dead workflow={workflow.id} letters={status?.dead_letters} />
+          <Metric name={strings.in}>{rate(metrics?.inRate)}</Metric>
+          <Metric name={strings.out}>{rate(slowest(metrics?.outRates))}</Metric>
+          <Metric name={strings.backlog}>{count(status ? waitingMessages(status) : null)}</Metric>
+          <DeadLetterMetric workflow={workflow.id} deadLetters={status?.dead_letters} />
         </dl>
       </div>
     </Card>
   );
 }
 
-const Dead = memo(function Dead({
+const DeadLetterMetric = memo(function DeadLetterMetric({
   workflow,
-  letters,
+  deadLetters,
 }: {
   workflow: string;
-  letters: number | null | undefined;
+  deadLetters: number | null | undefined;
 }) {
   return (
-    <Figure name={dashboardText.figures.dead}>
-      {letters == null || letters === 0 ? (
-        count(letters)
+    <Metric name={dashboardText.columns.deadLetters}>
+      {deadLetters == null || deadLetters === 0 ? (
+        count(deadLetters)
       ) : (
         <LinkAnchor to="/dead-letters" search={{ workflow }} inherit>
-          {dashboardText.deadLetters(count(letters))}
+          {dashboardText.deadLetters(count(deadLetters))}
         </LinkAnchor>
       )}
-    </Figure>
+    </Metric>
   );
 });
 
-const Figure = memo(function Figure({ name, children }: { name: string; children: ReactNode }) {
+const Metric = memo(function Metric({ name, children }: { name: string; children: ReactNode }) {
   return (
     <div>
       <Text component="dt" size="xs" c="dimmed">

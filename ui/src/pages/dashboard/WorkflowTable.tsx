@@ -7,7 +7,7 @@ import { WorkflowName } from "../../status/WorkflowName";
 import { dashboardText } from "../../text/dashboard";
 import { slowest } from "./order";
 
-const strings = dashboardText.figures;
+const strings = dashboardText.columns;
 
 const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
   {
@@ -17,8 +17,8 @@ const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
   },
   {
     key: "says",
-    label: strings.says,
-    plain: true,
+    label: strings.status,
+    hideLabel: true,
     cell: ({ statusSummary }) =>
       statusSummary.detail && (
         <Text size="sm" c="dimmed">
@@ -26,11 +26,11 @@ const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
         </Text>
       ),
   },
-  { key: "in", label: strings.in, end: true, width: 80, cell: ({ metrics }) => rate(metrics?.inRate) },
+  { key: "in", label: strings.in, alignEnd: true, width: 80, cell: ({ metrics }) => rate(metrics?.inRate) },
   {
     key: "out",
     label: strings.out,
-    end: true,
+    alignEnd: true,
     width: 80,
     cell: ({ metrics }) => rate(slowest(metrics?.outRates)),
   },

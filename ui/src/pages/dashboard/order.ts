@@ -7,13 +7,13 @@ import { HEALTH_STYLES, waitingMessages, type Status } from "../../status/states
 export interface Groups {
   /** Most urgent first. */
   readonly attention: readonly SummarizedWorkflow[];
-  readonly inOrder: readonly SummarizedWorkflow[];
+  readonly healthy: readonly SummarizedWorkflow[];
   /** Stopped or completed. */
   readonly notRunning: readonly SummarizedWorkflow[];
 }
 
 /** The minimum urgency that needs attention. */
-const ATTENTION = HEALTH_STYLES.blocked.urgency;
+const ATTENTION_URGENCY = HEALTH_STYLES.blocked.urgency;
 
 /** The latest known status. */
 export function statusOf({ metrics, workflow }: SummarizedWorkflow): Status | null | undefined {
@@ -29,7 +29,7 @@ export function slowest(rates: Readonly<Record<string, number>> | undefined): nu
 /** Whether a workflow needs attention, because of its health or its open dead letters. */
 export function needsAttention(summarized: SummarizedWorkflow): boolean {
   return (
-    HEALTH_STYLES[summarized.statusSummary.health].urgency >= ATTENTION ||
+    HEALTH_STYLES[summarized.statusSummary.health].urgency >= ATTENTION_URGENCY ||
     (statusOf(summarized)?.dead_letters ?? 0) > 0
   );
 }
@@ -42,15 +42,15 @@ function byUrgency(a: SummarizedWorkflow, b: SummarizedWorkflow): number {
 }
 
 /** Groups workflows, with problems first. */
-export function grouped(summarized: readonly SummarizedWorkflow[]): Groups {
+export function groupWorkflows(summarized: readonly SummarizedWorkflow[]): Groups {
   const sorted = [...summarized].sort(byUrgency);
-  const calm = sorted.filter((each) => !needsAttention(each));
-  const rests = ({ statusSummary }: SummarizedWorkflow) =>
+  const others = sorted.filter((item) => !needsAttention(item));
+  const isNotRunning = ({ statusSummary }: SummarizedWorkflow) =>
     statusSummary.health === "stopped" || statusSummary.health === "completed";
   return {
     attention: sorted.filter(needsAttention),
-    inOrder: calm.filter((each) => !rests(each)),
-    notRunning: calm.filter(rests),
+    healthy: others.filter((item) => !isNotRunning(item)),
+    notRunning: others.filter(isNotRunning),
   };
 }
 
@@ -74,25 +74,30 @@ export interface Totals {
   readonly waiting: number;
   /** The age of the oldest waiting message. */
   readonly oldestMs: number | undefined;
-  readonly dead: number;
+  readonly deadLetters: number;
 }
 
 /** Computes totals across workflows. */
 export function totals(summarized: readonly SummarizedWorkflow[]): Totals {
-  const add = (one: number | undefined, other: number | undefined) =>
-    other === undefined ? one : (one ?? 0) + other;
-  let all: Totals = { inRate: undefined, outRate: undefined, waiting: 0, oldestMs: undefined, dead: 0 };
-  for (const each of summarized) {
-    const status = statusOf(each);
+  const add = (a: number | undefined, b: number | undefined) => (b === undefined ? a : (a ?? 0) + b);
+  let all: Totals = {
+    inRate: undefined,
+    outRate: undefined,
+    waiting: 0,
+    oldestMs: undefined,
+    deadLetters: 0,
+  };
+  for (const item of summarized) {
+    const status = statusOf(item);
     const ages = (status?.sinks ?? []).flatMap((sink) =>
       sink.backlog > 0 && sink.oldest_ms != null ? [(status?.at_ms ?? 0) - sink.oldest_ms] : [],
     );
     all = {
-      inRate: add(all.inRate, each.metrics?.inRate),
-      outRate: Object.values(each.metrics?.outRates ?? {}).reduce(add, all.outRate),
+      inRate: add(all.inRate, item.metrics?.inRate),
+      outRate: Object.values(item.metrics?.outRates ?? {}).reduce(add, all.outRate),
       waiting: all.waiting + ((status && waitingMessages(status)) ?? 0),
       oldestMs: ages.length === 0 ? all.oldestMs : Math.max(all.oldestMs ?? 0, ...ages),
-      dead: all.dead + (status?.dead_letters ?? 0),
+      deadLetters: all.deadLetters + (status?.dead_letters ?? 0),
     };
   }
   return all;

@@ -12,34 +12,35 @@ export const isReachable = ({ heard_ms_ago: ago }: Cluster["members"][number]) =
 
 export interface Quorum {
   /** Whether the cluster needs attention. */
-  readonly alarming: boolean;
+  readonly needsAttention: boolean;
   readonly sentence: string;
 }
 
 /** Describes the cluster's fault tolerance as reported by the API. */
-export function quorum({ members, survives, leader, writable }: Cluster): Quorum {
+export function summarizeQuorum({ members, survives, leader, writable }: Cluster): Quorum {
   const strings = dashboardText.cluster;
   const voters = members.filter((member) => member.voter);
   if (voters.length === 0) {
     // With an external database there is no election, and fault tolerance depends on the database.
     const shared = strings.shared(members.length);
-    return { alarming: !writable, sentence: writable ? shared : `${shared}. ${strings.readOnly}` };
+    return { needsAttention: !writable, sentence: writable ? shared : `${shared}. ${strings.readOnly}` };
   }
-  const silent = voters.filter((voter) => !isReachable(voter));
-  const reachable = voters.length - silent.length;
+  const unreachable = voters.filter((voter) => !isReachable(voter));
+  const reachable = voters.length - unreachable.length;
   const parts =
     voters.length === 1 && members.length === 1
       ? [strings.single]
       : [
-          strings.of(reachable, voters.length),
-          !writable && reachable * 2 <= voters.length ? strings.quorumLost : strings.survives(survives),
+          strings.reachable(reachable, voters.length),
+          !writable && reachable * 2 <= voters.length ? strings.quorumLost : strings.faultTolerance(survives),
           leader == null ? strings.noLeader : strings.leader(leader),
         ];
   // Name the unreachable nodes first, since that is where to investigate.
-  const unreachableText = silent.length === 0 ? "" : `${strings.silent(silent.map(({ name }) => name))} `;
+  const unreachableText =
+    unreachable.length === 0 ? "" : `${strings.unreachable(unreachable.map(({ name }) => name))} `;
   const sentence = `${unreachableText}${parts.join(", ")}`;
   return {
-    alarming: !writable || silent.length > 0,
+    needsAttention: !writable || unreachable.length > 0,
     sentence: writable ? sentence : `${sentence}. ${strings.readOnly}`,
   };
 }

@@ -2,29 +2,35 @@ import type { Action } from "../../api/deadLetters";
 import { ActionButton } from "../../components/Action";
 import type { SelectedIds } from "../../components/selection/selectedIds";
 import { SelectionBar } from "../../components/selection/SelectionBar";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 
 interface Props {
-  picked: SelectedIds;
+  selected: SelectedIds;
   /** The IDs of the actionable rows on this page. */
-  here: readonly string[];
+  pageIds: readonly string[];
   /** The number of matches across all pages. */
   openTotal: number | undefined;
-  pick: (picked: SelectedIds) => void;
-  ask: (action: Action) => void;
+  onSelect: (selected: SelectedIds) => void;
+  onAction: (action: Action) => void;
 }
 
 /** Bulk action buttons. Their labels say whether they apply to the selection or to all matches. */
-export function ActionBar({ picked, here, openTotal, pick, ask }: Props) {
-  const number = picked.size === 0 ? openTotal : picked.size;
-  const label = (action: Action) => strings.actOn(action, number, picked.size === 0);
+export function ActionBar({ selected, pageIds, openTotal, onSelect, onAction }: Props) {
+  const number = selected.size === 0 ? openTotal : selected.size;
+  const label = (action: Action) => strings.bulkLabel(action, number, selected.size === 0);
   if (openTotal === 0) return null;
   return (
-    <SelectionBar picked={picked} here={here} pick={pick}>
-      <ActionButton operation="beginJob" size="xs" onClick={() => ask("replay")}>
+    <SelectionBar selected={selected} pageIds={pageIds} onSelect={onSelect}>
+      <ActionButton operation="beginJob" size="xs" onClick={() => onAction("replay")}>
         {label("replay")}
       </ActionButton>
-      <ActionButton operation="beginJob" size="xs" color="red" variant="light" onClick={() => ask("discard")}>
+      <ActionButton
+        operation="beginJob"
+        size="xs"
+        color="red"
+        variant="light"
+        onClick={() => onAction("discard")}
+      >
         {label("discard")}
       </ActionButton>
     </SelectionBar>

@@ -2,7 +2,7 @@ import { Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { causesQuery } from "../../api/deadLetters";
 import { Loaded } from "../../components/Loaded";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { Causes } from "./Causes";
 import { unresponsiveNodes } from "./letters";
 import { NoDeadLetters, UnresponsiveNodes } from "./NoDeadLetters";
@@ -12,22 +12,22 @@ export function AllWorkflowCauses() {
   const query = useQuery(causesQuery());
   return (
     <Loaded query={query}>
-      {(found) => {
-        const unresponsive = unresponsiveNodes(found);
+      {(causes) => {
+        const unresponsive = unresponsiveNodes(causes);
         return (
           <Stack gap="md">
             <UnresponsiveNodes nodes={unresponsive} />
-            {found.total === 0 ? (
-              <NoDeadLetters known={unresponsive.length === 0} />
+            {causes.total === 0 ? (
+              <NoDeadLetters isComplete={unresponsive.length === 0} />
             ) : (
               <>
                 <Text fw={600} size="lg" role="status">
-                  {strings.sum(found.total, found.groups)}
+                  {strings.summary(causes.total, causes.groups)}
                 </Text>
-                <Causes causes={found.groups} ofMany />
+                <Causes causes={causes.groups} showWorkflow />
               </>
             )}
-            {!found.complete && <Text size="sm">{strings.incomplete}</Text>}
+            {!causes.complete && <Text size="sm">{strings.incomplete}</Text>}
           </Stack>
         );
       }}

@@ -1,12 +1,12 @@
 import { Button, Group, NativeSelect, Text } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { startJob, type Action, type LetterFilter } from "../../api/deadLetters";
+import { startJob, type Action, type DeadLetterFilter } from "../../api/deadLetters";
 import { workflowsQuery } from "../../api/queries";
 import { useLive } from "../../app/live";
 import { omit } from "../../format/omit";
 import { Confirm } from "../../components/Confirm";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { ReplayTransform } from "./ReplayTransform";
 import { DryRun } from "./DryRun";
 import type { SelectedIds } from "../../components/selection/selectedIds";
@@ -15,10 +15,10 @@ import { selections } from "./selection";
 interface Props {
   action: Action;
   workflow: string;
-  filter: LetterFilter;
-  picked: SelectedIds;
+  filter: DeadLetterFilter;
+  selected: SelectedIds;
   /** The number of affected dead letters, if known. */
-  number: number | undefined;
+  count: number | undefined;
   onClose: () => void;
   onStarted?: () => void;
 }
@@ -27,32 +27,32 @@ interface Props {
 function useRunningVersion(workflow: string): number | null | undefined {
   const metrics = useLive((live) => live.metricsByWorkflow[workflow]);
   const { data } = useQuery(workflowsQuery({ search: workflow, limit: 200 }));
-  const status = metrics?.status ?? data?.data.find((each) => each.id === workflow)?.status;
+  const status = metrics?.status ?? data?.data.find((item) => item.id === workflow)?.status;
   return status?.version;
 }
 
 /** Confirms a bulk replay or discard and starts a server-side job, which continues if the page is closed. */
 export function BulkActionDialog(props: Props) {
-  const { action, workflow, filter, picked, number, onClose, onStarted } = props;
+  const { action, workflow, filter, selected, count, onClose, onStarted } = props;
   const client = useQueryClient();
   const version = useRunningVersion(workflow);
   const [rate, setRate] = useState("");
   const [correct, setCorrect] = useState("");
   // If a later job is rejected, do not restart the ones already started.
-  const [left, setLeft] = useState(() => selections(picked, filter));
-  const all = picked.size === 0;
-  const order = (dry_run: boolean) => ({
+  const [remaining, setRemaining] = useState(() => selections(selected, filter));
+  const isAllMatching = selected.size === 0;
+  const jobOptions = (dry_run: boolean) => ({
     action,
     dry_run,
     ...(rate === "" ? {} : { rate_per_second: Number(rate) }),
     ...(correct === "" ? {} : { correct }),
-    ...(all && filter.contains !== undefined ? { contains: filter.contains } : {}),
+    ...(isAllMatching && filter.contains !== undefined ? { contains: filter.contains } : {}),
   });
   const start = useMutation({
     mutationFn: async () => {
-      for (const [index, which] of left.entries()) {
-        await startJob(workflow, { ...order(false), which });
-        setLeft(left.slice(index + 1));
+      for (const [index, selection] of remaining.entries()) {
+        await startJob(workflow, { ...jobOptions(false), which: selection });
+        setRemaining(remaining.slice(index + 1));
       }
     },
     onSuccess: () => {
@@ -61,25 +61,28 @@ export function BulkActionDialog(props: Props) {
     },
     onSettled: () => client.invalidateQueries({ queryKey: ["jobs"] }),
   });
-  const dry = useMutation({
-    mutationFn: () => Promise.all(left.map((which) => startJob(workflow, { ...order(true), which }))),
+  const dryRun = useMutation({
+    mutationFn: () =>
+      Promise.all(
+        remaining.map((selection) => startJob(workflow, { ...jobOptions(true), which: selection })),
+      ),
   });
-  const narrowing = omit(filter, "closed");
+  const activeFilters = omit(filter, "closed");
   return (
     <Confirm
-      title={strings.ask[action](strings.chosen(number), workflow)}
-      submit={strings.act[action]}
+      title={strings.confirmTitle[action](strings.subject(count), workflow)}
+      submit={strings.actions[action]}
       danger={action === "discard"}
-      typed={action === "discard" && all ? workflow : undefined}
+      requiredText={action === "discard" && isAllMatching ? workflow : undefined}
       pending={start.isPending}
-      error={start.error ?? dry.error}
+      error={start.error ?? dryRun.error}
       size="lg"
       onConfirm={() => start.mutate()}
       onClose={onClose}
     >
-      {all && Object.keys(narrowing).length > 0 && (
+      {isAllMatching && Object.keys(activeFilters).length > 0 && (
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-          {strings.ofFilter(narrowing)}
+          {strings.filterScope(activeFilters)}
         </Text>
       )}
       <Text size="sm">
@@ -91,7 +94,7 @@ export function BulkActionDialog(props: Props) {
         <ReplayTransform
           workflow={workflow}
           filter={filter}
-          picked={picked}
+          selected={selected}
           program={correct}
           onChange={setCorrect}
         />
@@ -104,12 +107,12 @@ export function BulkActionDialog(props: Props) {
             value={rate}
             onChange={(event) => setRate(event.currentTarget.value)}
           />
-          <Button variant="default" loading={dry.isPending} onClick={() => dry.mutate()}>
+          <Button variant="default" loading={dryRun.isPending} onClick={() => dryRun.mutate()}>
             {strings.dryRun}
           </Button>
         </Group>
       )}
-      {dry.data && <DryRun action={action} jobs={dry.data} />}
+      {dryRun.data && <DryRun action={action} jobs={dryRun.data} />}
     </Confirm>
   );
 }

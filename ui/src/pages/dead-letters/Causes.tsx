@@ -7,7 +7,7 @@ import { ActionButton } from "../../components/Action";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { Ago } from "../../components/Time";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import classes from "./Causes.module.css";
 import { BulkActionDialog } from "./BulkActionDialog";
 import { byCount, filterOfCause } from "./letters";
@@ -19,13 +19,13 @@ const SPREAD_MS = 60_000;
 interface Props {
   causes: readonly Cause[];
   /** Whether the causes span multiple workflows. */
-  ofMany?: boolean;
+  showWorkflow?: boolean;
   /** Whether this cause's dead letters are listed below, with their own actions. */
-  chosen?: boolean;
+  isSelected?: boolean;
 }
 
 /** Dead letter causes with location and count. Each can be opened, replayed or discarded as a group. */
-export function Causes({ causes, ofMany = false, chosen = false }: Props) {
+export function Causes({ causes, showWorkflow = false, isSelected = false }: Props) {
   const [pendingAction, setPendingAction] = useState<{ cause: Cause; action: Action }>();
   return (
     <Stack gap="xs" component="section" aria-label={strings.causes}>
@@ -33,8 +33,8 @@ export function Causes({ causes, ofMany = false, chosen = false }: Props) {
         <CauseCard
           key={JSON.stringify([cause.workflow, cause.origin, cause.kind, cause.reason])}
           cause={cause}
-          ofMany={ofMany}
-          ask={chosen ? undefined : (action) => setPendingAction({ cause, action })}
+          showWorkflow={showWorkflow}
+          onAction={isSelected ? undefined : (action) => setPendingAction({ cause, action })}
         />
       ))}
       {pendingAction && (
@@ -42,8 +42,8 @@ export function Causes({ causes, ofMany = false, chosen = false }: Props) {
           action={pendingAction.action}
           workflow={pendingAction.cause.workflow}
           filter={filterOfCause(pendingAction.cause)}
-          picked={NONE}
-          number={pendingAction.cause.count}
+          selected={NONE}
+          count={pendingAction.cause.count}
           onClose={() => setPendingAction(undefined)}
         />
       )}
@@ -54,11 +54,11 @@ export function Causes({ causes, ofMany = false, chosen = false }: Props) {
 interface CardProps {
   cause: Cause;
   /** Whether causes from other workflows are also shown. */
-  ofMany: boolean;
-  ask: ((action: Action) => void) | undefined;
+  showWorkflow: boolean;
+  onAction: ((action: Action) => void) | undefined;
 }
 
-function CauseCard({ cause, ofMany, ask }: CardProps) {
+function CauseCard({ cause, showWorkflow, onAction }: CardProps) {
   const { workflow, kind, reason, example } = cause;
   return (
     <Card withBorder p="sm" data-cause={reason}>
@@ -77,7 +77,7 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
             <ServerMessage>{example || strings.noReason}</ServerMessage>
           </LinkAnchor>
           <Group gap="4px 12px" fz="sm">
-            <FailureLocation cause={cause} ofMany={ofMany} />
+            <FailureLocation cause={cause} showWorkflow={showWorkflow} />
             {kind !== "" && (
               <Badge variant="default" size="sm" tt="none">
                 {kind}
@@ -91,39 +91,39 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
                 tt="none"
                 leftSection={<span aria-hidden>↻</span>}
               >
-                {strings.someAgain(cause.again)}
+                {strings.failedAgainCount(cause.again)}
               </Badge>
             )}
             <Text span size="sm" c="dimmed">
               <Ago ms={cause.last_ms} />
               {cause.last_ms - cause.first_ms > SPREAD_MS && (
                 <>
-                  , {strings.first} <Ago ms={cause.first_ms} />
+                  , {strings.firstSeen} <Ago ms={cause.first_ms} />
                 </>
               )}
             </Text>
           </Group>
         </Stack>
-        {ask && (
+        {onAction && (
           <Group gap="xs" wrap="nowrap">
             <ActionButton
               operation="beginJob"
               size="xs"
               variant="light"
-              aria-label={`${strings.act.replay}: ${example}`}
-              onClick={() => ask("replay")}
+              aria-label={`${strings.actions.replay}: ${example}`}
+              onClick={() => onAction("replay")}
             >
-              {strings.act.replay}
+              {strings.actions.replay}
             </ActionButton>
             <ActionButton
               operation="beginJob"
               size="xs"
               variant="subtle"
               color="red"
-              aria-label={`${strings.act.discard}: ${example}`}
-              onClick={() => ask("discard")}
+              aria-label={`${strings.actions.discard}: ${example}`}
+              onClick={() => onAction("discard")}
             >
-              {strings.act.discard}
+              {strings.actions.discard}
             </ActionButton>
           </Group>
         )}
@@ -133,7 +133,7 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
 }
 
 /** Links to where the failure occurred. */
-function FailureLocation({ cause, ofMany }: { cause: Cause; ofMany: boolean }) {
+function FailureLocation({ cause, showWorkflow }: { cause: Cause; showWorkflow: boolean }) {
   const { at, id } = cause.origin;
   const nameOf = useNameOf();
   return (
@@ -148,10 +148,10 @@ function FailureLocation({ cause, ofMany }: { cause: Cause; ofMany: boolean }) {
       ) : (
         strings.origin(at, id)
       )}
-      {ofMany && (
+      {showWorkflow && (
         <>
           {" "}
-          {strings.of}{" "}
+          {strings.inWorkflow}{" "}
           <LinkAnchor to="/workflows/$id" params={{ id: cause.workflow }} inherit underline="always">
             {cause.workflow}
           </LinkAnchor>

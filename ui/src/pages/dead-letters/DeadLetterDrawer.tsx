@@ -1,6 +1,6 @@
 import { Badge, Drawer, Group, Stack, Text } from "@mantine/core";
 import { useQuery, useQueryClient } from "@tanstack/react-query";
-import { letterQuery, type DeadLetter, type DeadLetterPage } from "../../api/deadLetters";
+import { deadLetterQuery, type DeadLetter, type DeadLetterPage } from "../../api/deadLetters";
 import { without } from "../../app/searchParams";
 import { useNameOf } from "../../app/names";
 import { useCan } from "../../app/session";
@@ -9,35 +9,35 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { Loading } from "../../components/Loaded";
 import { ServerMessage } from "../../components/ServerMessage";
-import { Ago, At } from "../../components/Time";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { Ago, Timestamp } from "../../components/Time";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
-import type { Go } from "./DeadLettersPage";
+import type { UpdateSearch } from "./DeadLettersPage";
 import { PreviousAttempts } from "./PreviousAttempts";
-import { attemptsOf, failingSinceMs, nameOf } from "./letters";
+import { attemptsOf, failingSinceMs, deadLetterId } from "./letters";
 import { PayloadEditor } from "./PayloadEditor";
-import { opened } from "./search";
+import { parseDeadLetterId } from "./search";
 
 interface Props {
   workflow: string;
   open: string | undefined;
-  go: Go;
+  updateSearch: UpdateSearch;
 }
 
 /** A dead letter's cause, payload and actions. */
-export function DeadLetterDrawer({ workflow, open, go }: Props) {
-  const close = () => go((before) => without(before, "open"));
-  const name = opened(open);
+export function DeadLetterDrawer({ workflow, open, updateSearch }: Props) {
+  const close = () => updateSearch((before) => without(before, "open"));
+  const name = parseDeadLetterId(open);
   return (
     <Drawer
       opened={name !== undefined}
       onClose={close}
       position="right"
       size="xl"
-      title={open === undefined ? undefined : strings.one(open)}
+      title={open === undefined ? undefined : strings.itemTitle(open)}
       closeButtonProps={{ "aria-label": text.action.close }}
     >
-      {name && <Letter key={open} workflow={workflow} {...name} />}
+      {name && <DeadLetterDetails key={open} workflow={workflow} {...name} />}
     </Drawer>
   );
 }
@@ -48,29 +48,29 @@ function useListed(workflow: string, name: string): DeadLetter | undefined {
   return client
     .getQueriesData<DeadLetterPage>({ queryKey: ["dead-letters", workflow, "list"] })
     .flatMap(([, page]) => page?.data ?? [])
-    .find((deadLetter) => nameOf(deadLetter) === name);
+    .find((deadLetter) => deadLetterId(deadLetter) === name);
 }
 
-function Letter({ workflow, node, seq }: { workflow: string; node: string; seq: number }) {
-  const mayRead = useCan()("getDeadLetter");
-  const query = useQuery({ ...letterQuery(workflow, node, seq), enabled: mayRead });
-  const listed = useListed(workflow, nameOf({ node, seq }));
+function DeadLetterDetails({ workflow, node, seq }: { workflow: string; node: string; seq: number }) {
+  const canRead = useCan()("getDeadLetter");
+  const query = useQuery({ ...deadLetterQuery(workflow, node, seq), enabled: canRead });
+  const listed = useListed(workflow, deadLetterId({ node, seq }));
   const deadLetter = query.data ?? listed;
   return (
     <Stack gap="md">
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
-      {deadLetter && <FailureDetails workflow={workflow} letter={deadLetter} />}
-      {!mayRead ? (
+      {deadLetter && <FailureDetails workflow={workflow} deadLetter={deadLetter} />}
+      {!canRead ? (
         <Text size="sm">{strings.contentsDenied}</Text>
       ) : query.data ? (
-        <PayloadEditor workflow={workflow} letter={query.data} />
+        <PayloadEditor workflow={workflow} deadLetter={query.data} />
       ) : (
         query.isPending && <Loading />
       )}
       {deadLetter?.replay_of && (
         <PreviousAttempts
           workflow={workflow}
-          of={deadLetter.replay_of}
+          attempt={deadLetter.replay_of}
           after={query.data?.content?.payload}
         />
       )}
@@ -79,25 +79,25 @@ function Letter({ workflow, node, seq }: { workflow: string; node: string; seq: 
 }
 
 /** The cause, then the location, then the other details. */
-function FailureDetails({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
-  const { at, id } = letter.origin;
-  const calledOf = useNameOf();
-  const others = letter.sinks.filter((sink) => at !== "sink" || sink !== id);
+function FailureDetails({ workflow, deadLetter }: { workflow: string; deadLetter: DeadLetter }) {
+  const { at, id } = deadLetter.origin;
+  const displayName = useNameOf();
+  const others = deadLetter.sinks.filter((sink) => at !== "sink" || sink !== id);
   return (
     <Stack gap="xs">
       <Text fw={600} style={{ overflowWrap: "anywhere" }}>
-        <ServerMessage>{letter.reason || strings.noReason}</ServerMessage>
+        <ServerMessage>{deadLetter.reason || strings.noReason}</ServerMessage>
       </Text>
       <Group gap="xs">
-        {letter.state !== "open" && <Badge color="gray">{letter.state}</Badge>}
-        {letter.replay_of && (
+        {deadLetter.state !== "open" && <Badge color="gray">{deadLetter.state}</Badge>}
+        {deadLetter.replay_of && (
           <Badge variant="outline" color="red" tt="none" leftSection={<span aria-hidden>↻</span>}>
-            {strings.again}
+            {strings.failedAgain}
           </Badge>
         )}
-        {letter.kind !== "" && (
+        {deadLetter.kind !== "" && (
           <Badge variant="default" tt="none">
-            {letter.kind}
+            {deadLetter.kind}
           </Badge>
         )}
         <Text size="sm">
@@ -105,32 +105,32 @@ function FailureDetails({ workflow, letter }: { workflow: string; letter: DeadLe
             <>
               {strings.atSink}{" "}
               <LinkAnchor to="/sinks/$id" params={{ id }} inherit underline="always">
-                {calledOf(at, id)}
+                {displayName(at, id)}
               </LinkAnchor>
             </>
           ) : (
             strings.origin(at, id)
           )}
-          , {strings.tried(attemptsOf(letter))} <Ago ms={letter.at_ms} />
+          , {strings.afterAttempts(attemptsOf(deadLetter))} <Ago ms={deadLetter.at_ms} />
         </Text>
         <LinkAnchor
           to="/workflows/$id"
           params={{ id: workflow }}
-          search={{ journey: `${letter.node}:${letter.seq}` }}
+          search={{ journey: `${deadLetter.node}:${deadLetter.seq}` }}
           size="sm"
         >
-          {strings.journey}
+          {strings.trace}
         </LinkAnchor>
       </Group>
       <Facts
         facts={[
-          [strings.messageId, letter.message_id],
-          [strings.when, <At key="at" ms={letter.at_ms} />],
-          ...(letter.replay_of
-            ? ([[strings.firstFailed, <At key="first" ms={failingSinceMs(letter)} />]] as const)
+          [strings.messageId, deadLetter.message_id],
+          [strings.time, <Timestamp key="at" ms={deadLetter.at_ms} />],
+          ...(deadLetter.replay_of
+            ? ([[strings.firstFailed, <Timestamp key="first" ms={failingSinceMs(deadLetter)} />]] as const)
             : []),
           ...(others.length > 0
-            ? ([[strings.missedSinks, others.map((sink) => calledOf("sink", sink)).join(", ")]] as const)
+            ? ([[strings.missedSinks, others.map((sink) => displayName("sink", sink)).join(", ")]] as const)
             : []),
         ]}
       />

@@ -1,6 +1,6 @@
 import { Badge, Button, Group, Stack, Text, VisuallyHidden } from "@mantine/core";
 import { useState } from "react";
-import type { Action, DeadLetter, DeadLetterPage, LetterFilter } from "../../api/deadLetters";
+import type { Action, DeadLetter, DeadLetterPage, DeadLetterFilter } from "../../api/deadLetters";
 import { without } from "../../app/searchParams";
 import { useNameOf, type NameOf } from "../../app/names";
 import { count, grouped } from "../../format/numbers";
@@ -11,73 +11,98 @@ import { NONE, useSelectedIds } from "../../components/selection/selectedIds";
 import { checkboxColumn } from "../../components/selection/SelectionBar";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { ActionBar } from "./ActionBar";
 import { BulkActionDialog } from "./BulkActionDialog";
-import type { Go } from "./DeadLettersPage";
+import type { UpdateSearch } from "./DeadLettersPage";
 import { PAGE } from "./WorkflowDeadLetters";
-import { attemptsOf, failingSinceMs, nameOf, mergePage, unresponsiveNodes } from "./letters";
+import { attemptsOf, failingSinceMs, deadLetterId, mergePage, unresponsiveNodes } from "./letters";
 
 interface Props {
   workflow: string;
   page: DeadLetterPage;
-  filter: LetterFilter;
+  filter: DeadLetterFilter;
   /** Whether all rows share the cause shown above. */
-  ofOne: boolean;
+  isSingleCause: boolean;
   from: number | undefined;
   /** The number of open dead letters that match the filter. Only these are actionable. */
   openTotal: number | undefined;
   /** The number of open dead letters, ignoring the filter. */
   total: number | undefined;
-  go: Go;
+  updateSearch: UpdateSearch;
 }
 
 /** The list of dead letters, with actions. */
-export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal, total, go }: Props) {
-  const calledOf = useNameOf();
-  const [picked, pick] = useSelectedIds(JSON.stringify(filter));
+export function DeadLetterList({
+  workflow,
+  page,
+  filter,
+  isSingleCause,
+  from,
+  openTotal,
+  total,
+  updateSearch,
+}: Props) {
+  const displayName = useNameOf();
+  const [selected, onSelect] = useSelectedIds(JSON.stringify(filter));
   const [pendingAction, setPendingAction] = useState<Action>();
   const { rows, next } = mergePage(page, PAGE);
-  const open = rows.filter((deadLetter) => deadLetter.state === "open").map(nameOf);
+  const open = rows.filter((deadLetter) => deadLetter.state === "open").map(deadLetterId);
   if (rows.length === 0 && from === undefined)
     return (
       <Empty
-        title={text.state.noneMatches(grouped(total))}
+        title={text.state.noMatches(grouped(total))}
         action={
-          <Button variant="default" onClick={() => go(() => ({ workflow }))}>
+          <Button variant="default" onClick={() => updateSearch(() => ({ workflow }))}>
             {text.state.clear}
           </Button>
         }
       >
-        {unresponsiveNodes(page).length > 0 ? strings.silent(unresponsiveNodes(page).join(", ")) : undefined}
+        {unresponsiveNodes(page).length > 0
+          ? strings.unresponsive(unresponsiveNodes(page).join(", "))
+          : undefined}
       </Empty>
     );
   return (
     <Stack gap="xs" component="section" aria-label={strings.list}>
-      <ActionBar picked={picked} here={open} openTotal={openTotal} pick={pick} ask={setPendingAction} />
+      <ActionBar
+        selected={selected}
+        pageIds={open}
+        openTotal={openTotal}
+        onSelect={onSelect}
+        onAction={setPendingAction}
+      />
       <StackTable
         label={strings.list}
         rows={rows}
         columns={[
           checkboxColumn<DeadLetter>({
-            nameOf,
-            picked,
-            pick,
-            isFixed: (deadLetter) => deadLetter.state !== "open",
+            idOf: deadLetterId,
+            selected,
+            onSelect,
+            isDisabled: (deadLetter) => deadLetter.state !== "open",
           }),
-          ...columns(workflow, ofOne, filter.closed === true, calledOf),
+          ...columns(workflow, isSingleCause, filter.closed === true, displayName),
         ]}
-        rowKey={nameOf}
+        rowKey={deadLetterId}
       />
       <Group gap="xs">
         {from !== undefined && (
-          <Button variant="default" size="xs" onClick={() => go((before) => without(before, "from"))}>
+          <Button
+            variant="default"
+            size="xs"
+            onClick={() => updateSearch((before) => without(before, "from"))}
+          >
             {strings.firstPage}
           </Button>
         )}
         {next !== undefined && (
-          <Button variant="default" size="xs" onClick={() => go((before) => ({ ...before, from: next }))}>
+          <Button
+            variant="default"
+            size="xs"
+            onClick={() => updateSearch((before) => ({ ...before, from: next }))}
+          >
             {strings.next}
           </Button>
         )}
@@ -87,10 +112,10 @@ export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal,
           action={pendingAction}
           workflow={workflow}
           filter={filter}
-          picked={picked}
-          number={picked.size === 0 ? openTotal : picked.size}
+          selected={selected}
+          count={selected.size === 0 ? openTotal : selected.size}
           onClose={() => setPendingAction(undefined)}
-          onStarted={() => pick(NONE)}
+          onStarted={() => onSelect(NONE)}
         />
       )}
     </Stack>
@@ -99,15 +124,15 @@ export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal,
 
 function columns(
   workflow: string,
-  ofOne: boolean,
+  isSingleCause: boolean,
   withState: boolean,
-  calledOf: NameOf,
+  displayName: NameOf,
 ): Column<DeadLetter>[] {
   const originColumns: Column<DeadLetter>[] = [
     {
       key: "place",
-      label: strings.place,
-      cell: ({ origin }) => strings.origin(origin.at, calledOf(origin.at, origin.id)),
+      label: strings.failedAt,
+      cell: ({ origin }) => strings.origin(origin.at, displayName(origin.at, origin.id)),
     },
     { key: "kind", label: strings.kind, cell: (deadLetter) => deadLetter.kind || "–" },
   ];
@@ -119,32 +144,34 @@ function columns(
   return [
     {
       key: "what",
-      label: ofOne ? strings.messageId : strings.reason,
+      label: isSingleCause ? strings.messageId : strings.reason,
       cell: (deadLetter) => (
         <Group gap={6}>
           <LinkAnchor
             to="/dead-letters"
-            search={(before) => ({ ...before, workflow, open: nameOf(deadLetter) })}
+            search={(before) => ({ ...before, workflow, open: deadLetterId(deadLetter) })}
             size="sm"
             lineClamp={2}
             style={{ overflowWrap: "anywhere" }}
           >
-            <VisuallyHidden>{strings.one(nameOf(deadLetter))}: </VisuallyHidden>
-            {ofOne ? (
+            <VisuallyHidden>{strings.itemTitle(deadLetterId(deadLetter))}: </VisuallyHidden>
+            {isSingleCause ? (
               deadLetter.message_id
             ) : (
-              <ServerMessage>{deadLetter.reason || strings.one(nameOf(deadLetter))}</ServerMessage>
+              <ServerMessage>
+                {deadLetter.reason || strings.itemTitle(deadLetterId(deadLetter))}
+              </ServerMessage>
             )}
           </LinkAnchor>
           {deadLetter.replay_of && (
             <Badge variant="outline" color="red" size="sm" tt="none" leftSection={<span aria-hidden>↻</span>}>
-              {strings.again}
+              {strings.failedAgain}
             </Badge>
           )}
         </Group>
       ),
     },
-    ...(ofOne ? [] : originColumns),
+    ...(isSingleCause ? [] : originColumns),
     {
       key: "payload",
       label: strings.payload,
@@ -158,10 +185,10 @@ function columns(
     {
       key: "attempts",
       label: strings.attempts,
-      end: true,
+      alignEnd: true,
       cell: (deadLetter) => count(attemptsOf(deadLetter)),
     },
     ...(withState ? [state] : []),
-    { key: "name", label: strings.name, cell: nameOf },
+    { key: "name", label: strings.name, cell: deadLetterId },
   ];
 }

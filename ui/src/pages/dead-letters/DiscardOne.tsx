@@ -1,16 +1,16 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { discardLetter, type DeadLetter } from "../../api/deadLetters";
+import { discardDeadLetter, type DeadLetter } from "../../api/deadLetters";
 import { ActionButton } from "../../components/Action";
 import { Confirm } from "../../components/Confirm";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 
 /** Discards one dead letter after confirmation. */
-export function DiscardOne({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
+export function DiscardOne({ workflow, deadLetter }: { workflow: string; deadLetter: DeadLetter }) {
   const [isConfirming, setConfirming] = useState(false);
   const client = useQueryClient();
   const discard = useMutation({
-    mutationFn: () => discardLetter(workflow, letter),
+    mutationFn: () => discardDeadLetter(workflow, deadLetter),
     onSuccess: () => setConfirming(false),
     onSettled: () => client.invalidateQueries({ queryKey: ["dead-letters"] }),
   });
@@ -25,13 +25,13 @@ export function DiscardOne({ workflow, letter }: { workflow: string; letter: Dea
           setConfirming(true);
         }}
       >
-        {strings.act.discard}
+        {strings.actions.discard}
       </ActionButton>
       {isConfirming && (
         <Confirm
           danger
-          title={strings.ask.discard(strings.chosen(1), workflow)}
-          submit={strings.act.discard}
+          title={strings.confirmTitle.discard(strings.subject(1), workflow)}
+          submit={strings.actions.discard}
           pending={discard.isPending}
           error={discard.error}
           onConfirm={() => discard.mutate()}

@@ -2,7 +2,7 @@ import { Alert } from "@mantine/core";
 import { useQueries } from "@tanstack/react-query";
 import { jobQuery, type Action, type Job } from "../../api/deadLetters";
 import { useNameOf } from "../../app/names";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 
 /** The result of a dry run. */
 export function DryRun({ action, jobs }: { action: Action; jobs: readonly Job[] }) {
@@ -18,10 +18,10 @@ export function DryRun({ action, jobs }: { action: Action; jobs: readonly Job[] 
   return (
     <Alert color={failedJob ? "red" : "blue"} role="status" p="xs" data-testid="dry-run">
       {failedJob
-        ? strings.dryFailed(failedJob.message ?? "")
+        ? strings.dryRunFailed(failedJob.message ?? "")
         : isRunning
-          ? strings.dryRuns
-          : strings.dryDone(
+          ? strings.dryRunPending
+          : strings.dryRunResult(
               action,
               sum("matched"),
               sum("skipped"),

@@ -9,7 +9,7 @@ import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { ServerMessage } from "../../components/ServerMessage";
 import { Ago } from "../../components/Time";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { processedCount } from "./selection";
 
@@ -22,7 +22,7 @@ export function Jobs({ workflow }: { workflow?: string | undefined }) {
   const { data, error, refetch } = useQuery({ ...jobsQuery(workflow), enabled: can });
   const [closed, setClosed] = useState<readonly string[]>([]);
   const now = useNow();
-  useFresh(data);
+  useRefetchOnProgress(data);
   const shown = (data ?? []).filter(
     (job) =>
       !job.dry_run &&
@@ -41,7 +41,7 @@ export function Jobs({ workflow }: { workflow?: string | undefined }) {
 }
 
 /** Refetches the lists while jobs are running, and once after they finish. */
-function useFresh(jobs: readonly Job[] | undefined): void {
+function useRefetchOnProgress(jobs: readonly Job[] | undefined): void {
   const client = useQueryClient();
   const changed = jobs?.reduce((all, job) => all + (job.dry_run ? 0 : job.changed), 0);
   const before = useRef(changed);
@@ -52,7 +52,7 @@ function useFresh(jobs: readonly Job[] | undefined): void {
   }, [client, changed]);
 }
 
-const LOOKS: Readonly<Record<Job["state"], { shape: string; color: string }>> = {
+const STYLES: Readonly<Record<Job["state"], { shape: string; color: string }>> = {
   running: { shape: "◌", color: "blue" },
   done: { shape: "✓", color: "teal" },
   cancelled: { shape: "■", color: "gray" },
@@ -71,9 +71,9 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
   const { action, state, matched } = job;
   const done = processedCount(job);
   const isRunning = state === "running";
-  const { data: again = 0 } = useQuery(failedAgainQuery(job));
+  const { data: failedAgain = 0 } = useQuery(failedAgainQuery(job));
   // A completed job is not a success if its messages failed again.
-  const { shape, color } = again > 0 && state === "done" ? FAILED_AGAIN : LOOKS[state];
+  const { shape, color } = failedAgain > 0 && state === "done" ? FAILED_AGAIN : STYLES[state];
   return (
     <Card withBorder p="sm" data-job={job.id} data-state={state}>
       <Stack gap={6}>
@@ -85,10 +85,10 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
               </Text>
               {strings.job.title(action, state, job.workflow)}
             </Text>
-            <Text size="sm">{strings.job.came(job, done)}</Text>
-            {again > 0 && (
+            <Text size="sm">{strings.job.result(job, done)}</Text>
+            {failedAgain > 0 && (
               <Text size="sm" fw={600} role="status" data-testid="again">
-                {strings.job.again(again)}
+                {strings.job.failedAgain(failedAgain)}
               </Text>
             )}
           </div>
@@ -98,7 +98,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
               size="xs"
               variant="default"
               loading={cancel.isPending}
-              aria-label={strings.job.cancelOf(action, job.workflow)}
+              aria-label={strings.job.cancelLabel(action, job.workflow)}
               onClick={() => cancel.mutate()}
             >
               {text.action.cancel}

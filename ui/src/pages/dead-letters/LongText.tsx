@@ -2,7 +2,7 @@ import { Button, Group, Text } from "@mantine/core";
 import { useState } from "react";
 import { grouped } from "../../format/numbers";
 import { CodeText } from "../../components/code/CodeText";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { chunkAt, SHOWN_MAX } from "./payload";
 
 interface Props {
@@ -13,16 +13,16 @@ interface Props {
   onChange: (text: string) => void;
 }
 
-const placeOf = (text: string, from: number) => {
+const rangeAt = (text: string, from: number) => {
   const { before, after } = chunkAt(text, from);
-  return { from: before.length, left: after.length };
+  return { from: before.length, remaining: after.length };
 };
 
 /** Shows and edits a text of any length, one chunk at a time. */
 export function LongText({ label, text, readOnly, focused, onChange }: Props) {
-  const [{ from, left }, setPlace] = useState(() => placeOf(text, 0));
-  const end = text.length - left;
-  const isCut = from > 0 || left > 0;
+  const [{ from, remaining }, setRange] = useState(() => rangeAt(text, 0));
+  const end = text.length - remaining;
+  const isChunked = from > 0 || remaining > 0;
   return (
     <>
       <CodeText
@@ -30,29 +30,29 @@ export function LongText({ label, text, readOnly, focused, onChange }: Props) {
         label={label}
         initial={text.slice(from, end)}
         readOnly={readOnly}
-        focused={focused}
-        onChange={(piece) => onChange(text.slice(0, from) + piece + text.slice(end))}
+        autoFocus={focused}
+        onChange={(chunk) => onChange(text.slice(0, from) + chunk + text.slice(end))}
       />
-      {isCut && (
+      {isChunked && (
         <Group gap="xs">
           <Text size="sm" role="status">
-            {strings.piece(grouped(from + 1), grouped(end), grouped(text.length))}
+            {strings.chunkRange(grouped(from + 1), grouped(end), grouped(text.length))}
           </Text>
           <Button
             size="compact-sm"
             variant="default"
             disabled={from === 0}
-            onClick={() => setPlace(placeOf(text, Math.max(0, from - SHOWN_MAX)))}
+            onClick={() => setRange(rangeAt(text, Math.max(0, from - SHOWN_MAX)))}
           >
-            {strings.pieceBefore}
+            {strings.previousChunk}
           </Button>
           <Button
             size="compact-sm"
             variant="default"
-            disabled={left === 0}
-            onClick={() => setPlace(placeOf(text, end))}
+            disabled={remaining === 0}
+            onClick={() => setRange(rangeAt(text, end))}
           >
-            {strings.pieceAfter}
+            {strings.nextChunk}
           </Button>
         </Group>
       )}

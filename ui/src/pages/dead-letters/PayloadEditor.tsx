@@ -2,7 +2,7 @@ import { Button, CopyButton, Group, Stack, Text, Title } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useDeferredValue, useMemo, useState } from "react";
-import { replayLetter, type DeadLetter } from "../../api/deadLetters";
+import { replayDeadLetter, type DeadLetter } from "../../api/deadLetters";
 import { useCan } from "../../app/session";
 import { Diff } from "../../forms/Diff";
 import { useDraft } from "../../forms/drafts";
@@ -10,29 +10,30 @@ import { syntaxError } from "../../forms/JsonText";
 import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { saveFile } from "../../components/saveFile";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { DiscardOne } from "./DiscardOne";
-import { nameOf } from "./letters";
+import { deadLetterId } from "./letters";
 import { LongText } from "./LongText";
-import { differing, isJson, forReplay, forEditing } from "./payload";
+import { differingRange, isJson, forReplay, forEditing } from "./payload";
 
 /** Edits and replays a dead letter's payload. Edits survive closing the drawer. */
-export function PayloadEditor({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
-  const name = nameOf(letter);
+export function PayloadEditor({ workflow, deadLetter }: { workflow: string; deadLetter: DeadLetter }) {
+  const name = deadLetterId(deadLetter);
   const client = useQueryClient();
-  const payload = letter.content?.payload ?? "";
-  const isText = letter.content?.encoding == null;
-  const first = useMemo(() => (isText ? forEditing(payload) : payload), [isText, payload]);
+  const payload = deadLetter.content?.payload ?? "";
+  const isText = deadLetter.content?.encoding == null;
+  const initial = useMemo(() => (isText ? forEditing(payload) : payload), [isText, payload]);
   const [draft, setDraft] = useDraft<string>(`dead-letters/${workflow}/${name}`);
-  const [round, setRound] = useState(0);
+  const [resetKey, setResetKey] = useState(0);
   const [warned, setWarned] = useState(false);
-  const edited = draft?.value ?? first;
-  const isOpen = letter.state === "open";
+  const edited = draft?.value ?? initial;
+  const isOpen = deadLetter.state === "open";
   const readOnly = !useCan()("replayDeadLetter") || !isOpen || !isText;
-  const isBroken = () => draft !== undefined && isJson(first) && !isJson(edited);
+  const breaksJson = () => draft !== undefined && isJson(initial) && !isJson(edited);
   const replay = useMutation({
-    mutationFn: () => replayLetter(workflow, letter, draft && { payload: forReplay(payload, draft.value) }),
+    mutationFn: () =>
+      replayDeadLetter(workflow, deadLetter, draft && { payload: forReplay(payload, draft.value) }),
     onSuccess: () => {
       setDraft(undefined);
       notifications.show({ message: strings.replayed(name), color: "teal" });
@@ -64,17 +65,17 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
       </Group>
       {!isText && <Text size="sm">{strings.binary}</Text>}
       <LongText
-        key={round}
+        key={resetKey}
         label={strings.message}
         text={edited}
         readOnly={readOnly}
         focused={!readOnly}
         onChange={(value) => {
           setWarned(false);
-          setDraft(value === first ? undefined : { value, base: first, etag: "" });
+          setDraft(value === initial ? undefined : { value, base: initial, etag: "" });
         }}
       />
-      {draft && <Changed before={first} after={edited} />}
+      {draft && <EditSummary before={initial} after={edited} />}
       {replay.error && <ErrorAlert error={replay.error} />}
       {isOpen && (
         <Group gap="xs" className="deed">
@@ -82,24 +83,24 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
             operation="replayDeadLetter"
             loading={replay.isPending}
             onClick={() => {
-              if (!warned && isBroken()) setWarned(true);
+              if (!warned && breaksJson()) setWarned(true);
               else replay.mutate();
             }}
           >
-            {warned ? strings.replayBroken : draft ? strings.replayEdited : strings.act.replay}
+            {warned ? strings.replayInvalid : draft ? strings.replayEdited : strings.actions.replay}
           </ActionButton>
           {draft && (
             <Button
               variant="default"
               onClick={() => {
                 setDraft(undefined);
-                setRound(round + 1);
+                setResetKey(resetKey + 1);
               }}
             >
               {strings.undo}
             </Button>
           )}
-          <DiscardOne workflow={workflow} letter={letter} />
+          <DiscardOne workflow={workflow} deadLetter={deadLetter} />
         </Group>
       )}
     </Stack>
@@ -107,18 +108,18 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
 }
 
 /** Shows whether the payload is still valid JSON, and the diff. */
-function Changed({ before, after }: { before: string; after: string }) {
-  const later = useDeferredValue(after);
-  const fault = useMemo(() => (isJson(before) ? syntaxError(later) : undefined), [before, later]);
-  const [was, is] = useMemo(() => differing(before, later), [before, later]);
+function EditSummary({ before, after }: { before: string; after: string }) {
+  const deferred = useDeferredValue(after);
+  const error = useMemo(() => (isJson(before) ? syntaxError(deferred) : undefined), [before, deferred]);
+  const [oldText, newText] = useMemo(() => differingRange(before, deferred), [before, deferred]);
   return (
     <Stack gap={4} data-testid="changed">
       {isJson(before) && (
-        <Text size="sm" role="status" fw={600} {...(fault === undefined ? {} : { c: "red" })}>
-          {fault === undefined ? strings.stillJson : strings.noJson(fault)}
+        <Text size="sm" role="status" fw={600} {...(error === undefined ? {} : { c: "red" })}>
+          {error === undefined ? strings.validJson : strings.invalidJson(error)}
         </Text>
       )}
-      <Diff before={was} after={is} label={strings.changes} />
+      <Diff before={oldText} after={newText} label={strings.changes} />
     </Stack>
   );
 }

@@ -1,14 +1,14 @@
 import { Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { letterQuery, type DeadLetter } from "../../api/deadLetters";
+import { deadLetterQuery, type DeadLetter } from "../../api/deadLetters";
 import { asProblem } from "../../api/problem";
 import { useCan } from "../../app/session";
 import { Diff } from "../../forms/Diff";
 import { ErrorAlert } from "../../components/ErrorAlert";
-import { At } from "../../components/Time";
-import { deadLetters as strings } from "../../text/deadLetters";
-import { nameOf } from "./letters";
-import { differing, forEditing } from "./payload";
+import { Timestamp } from "../../components/Time";
+import { deadLetterText as strings } from "../../text/deadLetters";
+import { deadLetterId } from "./letters";
+import { differingRange, forEditing } from "./payload";
 
 /** Maximum previous failures shown. */
 const SHOWN_MAX = 5;
@@ -18,55 +18,58 @@ type PreviousAttempt = NonNullable<DeadLetter["replay_of"]>;
 /** The history of a message that failed again after replay: each failure and the edits made after it. */
 export function PreviousAttempts({
   workflow,
-  of,
+  attempt,
   after,
 }: {
   workflow: string;
-  of: PreviousAttempt;
+  attempt: PreviousAttempt;
   after: string | undefined;
 }) {
   return (
-    <Stack gap="sm" component="section" aria-label={strings.earlier}>
-      <Title order={2}>{strings.earlier}</Title>
-      <One workflow={workflow} of={of} after={after} left={SHOWN_MAX} />
+    <Stack gap="sm" component="section" aria-label={strings.previousAttempts}>
+      <Title order={2}>{strings.previousAttempts}</Title>
+      <Attempt workflow={workflow} attempt={attempt} after={after} remaining={SHOWN_MAX} />
     </Stack>
   );
 }
 
 interface Props {
   workflow: string;
-  of: PreviousAttempt;
+  attempt: PreviousAttempt;
   /** The payload that it was replayed with. */
   after: string | undefined;
-  left: number;
+  remaining: number;
 }
 
-function One({ workflow, of, after, left }: Props) {
-  const mayRead = useCan()("getDeadLetter");
-  const { data, error } = useQuery({ ...letterQuery(workflow, of.node, of.seq), enabled: mayRead });
+function Attempt({ workflow, attempt, after, remaining }: Props) {
+  const canRead = useCan()("getDeadLetter");
+  const { data, error } = useQuery({
+    ...deadLetterQuery(workflow, attempt.node, attempt.seq),
+    enabled: canRead,
+  });
   if (error)
     return asProblem(error).isMissing ? (
-      <Text size="sm">{strings.earlierGone(nameOf(of), of.attempts)}</Text>
+      <Text size="sm">{strings.replayOfExpired(deadLetterId(attempt), attempt.attempts)}</Text>
     ) : (
       <ErrorAlert error={error} />
     );
-  if (!data) return mayRead ? null : <Text size="sm">{strings.earlierOne(nameOf(of))}</Text>;
+  if (!data) return canRead ? null : <Text size="sm">{strings.replayOf(deadLetterId(attempt))}</Text>;
   const before = data.content?.payload ?? "";
-  const [was, is] = differing(forEditing(before), forEditing(after ?? before));
+  const [oldText, newText] = differingRange(forEditing(before), forEditing(after ?? before));
   return (
     <>
-      <Stack gap={4} data-earlier={nameOf(of)}>
+      <Stack gap={4} data-earlier={deadLetterId(attempt)}>
         <Text size="sm" c="dimmed">
-          {nameOf(of)}, <At ms={data.at_ms} />, {strings.tried(data.attempts)}
+          {deadLetterId(attempt)}, <Timestamp ms={data.at_ms} />, {strings.afterAttempts(data.attempts)}
         </Text>
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
           {data.reason || strings.noReason}
         </Text>
-        <Text size="sm">{was === is ? strings.replayedAsIs : strings.replayedWith}</Text>
-        {was !== is && <Diff before={was} after={is} label={strings.replayedWith} />}
+        <Text size="sm">{oldText === newText ? strings.replayedAsIs : strings.replayedWith}</Text>
+        {oldText !== newText && <Diff before={oldText} after={newText} label={strings.replayedWith} />}
       </Stack>
-      {data.replay_of && left > 1 && (
-        <One workflow={workflow} of={data.replay_of} after={before} left={left - 1} />
+      {data.replay_of && remaining > 1 && (
+        <Attempt workflow={workflow} attempt={data.replay_of} after={before} remaining={remaining - 1} />
       )}
     </>
   );

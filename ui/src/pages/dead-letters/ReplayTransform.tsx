@@ -2,7 +2,7 @@ import { Alert, Stack, Text } from "@mantine/core";
 import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
-import type { LetterFilter } from "../../api/deadLetters";
+import type { DeadLetterFilter } from "../../api/deadLetters";
 import { fieldsOf } from "../../editor/compare";
 import { Diff } from "../../forms/Diff";
 import { FormContext } from "../../forms/Field";
@@ -10,9 +10,9 @@ import { ProgramField } from "../../forms/ProgramField";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { ServerMessage } from "../../components/ServerMessage";
 import type { SelectedIds } from "../../components/selection/selectedIds";
-import { correctionText as text } from "../../text/deadLetters";
+import { transformText as text } from "../../text/deadLetters";
 import { programOf, type FieldEdit } from "./change";
-import { correctedQuery, examplesQuery, type Corrected } from "./examples";
+import { transformPreviewQuery, examplesQuery, type TransformPreview } from "./examples";
 import { FieldChanges } from "./FieldChanges";
 
 /** Debounce delay before updating the preview. */
@@ -20,23 +20,23 @@ const DEBOUNCE_MS = 300;
 
 interface Props {
   readonly workflow: string;
-  readonly filter: LetterFilter;
-  readonly picked: SelectedIds;
+  readonly filter: DeadLetterFilter;
+  readonly selected: SelectedIds;
   readonly program: string;
   readonly onChange: (program: string) => void;
 }
 
 /** A transform for a bulk replay, defined by field edits or a program, with a preview. */
-export function ReplayTransform({ workflow, filter, picked, program, onChange }: Props) {
+export function ReplayTransform({ workflow, filter, selected, program, onChange }: Props) {
   const { data: deadLetters = [], error } = useQuery(
-    examplesQuery(useQueryClient(), workflow, filter, picked),
+    examplesQuery(useQueryClient(), workflow, filter, selected),
   );
-  const [calm] = useDebouncedValue(program, DEBOUNCE_MS);
-  const preview = useQuery(correctedQuery(deadLetters, calm));
+  const [debouncedProgram] = useDebouncedValue(program, DEBOUNCE_MS);
+  const preview = useQuery(transformPreviewQuery(deadLetters, debouncedProgram));
   const payload = deadLetters[0]?.content?.payload;
   const fields = useMemo(() => fieldsOf(payload ?? "") ?? new Map<string, string>(), [payload]);
   // The handwritten program runs before the one generated from field edits.
-  const [typed, setTyped] = useState("");
+  const [inputText, setInputText] = useState("");
   const [changes, setChanges] = useState<readonly FieldEdit[]>([]);
   const form = { root: {}, problems: [], readOnly: false, fields: [...fields.keys()] };
   return (
@@ -46,7 +46,7 @@ export function ReplayTransform({ workflow, filter, picked, program, onChange }:
         changes={changes}
         onChange={(next) => {
           setChanges(next);
-          onChange([typed, programOf(next)].filter(Boolean).join("\n"));
+          onChange([inputText, programOf(next)].filter(Boolean).join("\n"));
         }}
       />
       <FormContext value={form}>
@@ -57,31 +57,31 @@ export function ReplayTransform({ workflow, filter, picked, program, onChange }:
           value={program}
           onChange={(value) => {
             const next = typeof value === "string" ? value : "";
-            setTyped(next);
+            setInputText(next);
             setChanges([]);
             onChange(next);
           }}
         />
       </FormContext>
       {(error ?? preview.error) && <ErrorAlert error={error ?? preview.error} />}
-      {program !== "" && preview.data && <Examples all={preview.data} />}
+      {program !== "" && preview.data && <Examples previews={preview.data} />}
     </Stack>
   );
 }
 
-function Examples({ all }: { all: readonly Corrected[] }) {
+function Examples({ previews }: { previews: readonly TransformPreview[] }) {
   return (
-    <Stack gap="xs" component="section" aria-label={text.examples(all.length)}>
+    <Stack gap="xs" component="section" aria-label={text.examples(previews.length)}>
       <Text size="sm" fw={500}>
-        {text.examples(all.length)}
+        {text.examples(previews.length)}
       </Text>
-      {all.map(({ letter: { node, seq, message_id: id }, before, after, error }) => (
+      {previews.map(({ deadLetter: { node, seq, message_id: id }, before, after, error }) => (
         <div key={`${node}/${seq}`} data-testid="corrected">
           {error === undefined ? (
             <Diff before={before} after={after ?? ""} label={id} />
           ) : (
             <Alert color="yellow" p="xs">
-              <ServerMessage>{text.stays(error)}</ServerMessage>
+              <ServerMessage>{text.unchanged(error)}</ServerMessage>
             </Alert>
           )}
         </div>

@@ -1,17 +1,17 @@
 import { Group, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { causesQuery, lettersQuery } from "../../api/deadLetters";
+import { causesQuery, deadLettersQuery } from "../../api/deadLetters";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { Loaded } from "../../components/Loaded";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { Causes } from "./Causes";
-import type { Go } from "./DeadLettersPage";
+import type { UpdateSearch } from "./DeadLettersPage";
 import { FilterBar } from "./FilterBar";
 import { DeadLetterList } from "./DeadLetterList";
-import { isOf, unresponsiveNodes } from "./letters";
+import { matchesFilter, unresponsiveNodes } from "./letters";
 import { NoDeadLetters, UnresponsiveNodes } from "./NoDeadLetters";
-import { filterOf, type LetterSearch } from "./search";
+import { filterOf, type DeadLetterSearch } from "./search";
 
 /** Rows per node on each page. */
 export const PAGE = 50;
@@ -20,29 +20,29 @@ export const PAGE = 50;
 export function WorkflowDeadLetters({
   workflow,
   search,
-  go,
+  updateSearch,
 }: {
   workflow: string;
-  search: LetterSearch;
-  go: Go;
+  search: DeadLetterSearch;
+  updateSearch: UpdateSearch;
 }) {
   const filter = filterOf(search);
   const causes = useQuery(causesQuery(workflow));
   const from = search.from === undefined ? {} : { from: search.from };
-  const list = useQuery(lettersQuery(workflow, filter, { limit: PAGE, ...from }));
+  const list = useQuery(deadLettersQuery(workflow, filter, { limit: PAGE, ...from }));
   // If the list includes closed dead letters, its total is not the actionable count.
   const open = useQuery({
-    ...lettersQuery(workflow, { ...filter, closed: false }, { limit: 1 }),
+    ...deadLettersQuery(workflow, { ...filter, closed: false }, { limit: 1 }),
     enabled: filter.closed === true,
   });
   const openTotal = (filter.closed === true ? open : list).data?.total;
   const unresponsive = causes.data ? unresponsiveNodes(causes.data) : [];
   const all = causes.data?.groups ?? [];
-  const chosen = all.filter((cause) => isOf(cause, filter));
-  const shown = chosen.length > 0 ? chosen : all;
+  const selected = all.filter((cause) => matchesFilter(cause, filter));
+  const shown = selected.length > 0 ? selected : all;
   // Do not repeat the cause that is shown above the list.
-  const isOne = chosen.length === 1 || all.length === 1;
-  const isNarrow = Object.keys(filter).length > 0;
+  const isSingleCause = selected.length === 1 || all.length === 1;
+  const isFiltered = Object.keys(filter).length > 0;
   return (
     <Stack gap="md">
       <UnresponsiveNodes nodes={unresponsive} />
@@ -50,32 +50,37 @@ export function WorkflowDeadLetters({
       {all.length > 0 && (
         <Stack gap="xs">
           <Group gap="sm" align="baseline">
-            <Title order={2}>{isOne ? strings.cause : strings.causes}</Title>
+            <Title order={2}>{isSingleCause ? strings.cause : strings.causes}</Title>
             {shown.length < all.length && (
               <LinkAnchor to="/dead-letters" search={{ workflow }} size="sm">
                 {strings.allCauses(all.length)}
               </LinkAnchor>
             )}
           </Group>
-          <Causes causes={shown} chosen={isOne} />
+          <Causes causes={shown} isSelected={isSingleCause} />
         </Stack>
       )}
-      {causes.data?.total === 0 && !isNarrow ? (
-        <NoDeadLetters known={unresponsive.length === 0} />
+      {causes.data?.total === 0 && !isFiltered ? (
+        <NoDeadLetters isComplete={unresponsive.length === 0} />
       ) : (
         <>
-          <FilterBar causes={causes.data} filter={filter} total={list.data?.total} go={go} />
+          <FilterBar
+            causes={causes.data}
+            filter={filter}
+            total={list.data?.total}
+            updateSearch={updateSearch}
+          />
           <Loaded query={list}>
             {(page) => (
               <DeadLetterList
                 workflow={workflow}
                 page={page}
                 filter={filter}
-                ofOne={isOne}
+                isSingleCause={isSingleCause}
                 from={search.from}
                 openTotal={openTotal}
                 total={causes.data?.total}
-                go={go}
+                updateSearch={updateSearch}
               />
             )}
           </Loaded>

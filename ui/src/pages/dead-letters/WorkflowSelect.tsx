@@ -3,32 +3,38 @@ import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { workflowsQuery } from "../../api/queries";
-import { deadLetters as strings } from "../../text/deadLetters";
-import type { Go } from "./DeadLettersPage";
+import { deadLetterText as strings } from "../../text/deadLetters";
+import type { UpdateSearch } from "./DeadLettersPage";
 
 /** Maximum workflows offered. Type to find others. */
-const OFFERED = 50;
+const OPTIONS_LIMIT = 50;
 
 /** Filters the page by workflow, including workflows without dead letters. */
-export function WorkflowSelect({ chosen, go }: { chosen: string | undefined; go: Go }) {
+export function WorkflowSelect({
+  value,
+  updateSearch,
+}: {
+  value: string | undefined;
+  updateSearch: UpdateSearch;
+}) {
   const [searchText, setSearchText] = useState("");
   const [debounced] = useDebouncedValue(searchText.trim(), 200);
-  const search = debounced === "" || debounced === chosen ? {} : { search: debounced };
-  const { data: list } = useQuery(workflowsQuery({ limit: OFFERED, ...search }));
+  const search = debounced === "" || debounced === value ? {} : { search: debounced };
+  const { data: list } = useQuery(workflowsQuery({ limit: OPTIONS_LIMIT, ...search }));
   const ids = new Set(list?.data.map((workflow) => workflow.id));
-  if (chosen !== undefined) ids.add(chosen);
+  if (value !== undefined) ids.add(value);
   return (
     <Select
       aria-label={strings.workflow}
       placeholder={strings.allWorkflows}
       data={[...ids]}
-      value={chosen ?? null}
+      value={value ?? null}
       searchable
       clearable
       clearButtonProps={{ "aria-label": strings.allWorkflows }}
       nothingFoundMessage={strings.noMatch}
       onSearchChange={setSearchText}
-      onChange={(workflow) => go(() => (workflow === null ? {} : { workflow }))}
+      onChange={(workflow) => updateSearch(() => (workflow === null ? {} : { workflow }))}
     />
   );
 }

@@ -12,7 +12,8 @@ test("renames a field if it exists, including nested fields", () => {
 });
 
 test("replaces a matching value and keeps its type", () => {
-  const value = (was: string, typed: string) => programOf([{ ...unchanged("a", was), value: typed }]);
+  const value = (original: string, inputText: string) =>
+    programOf([{ ...unchanged("a", original), value: inputText }]);
   expect(value('"XXX"', "12")).toBe('if .a == "XXX" { .a = "12" }');
   expect(value("-3", "4")).toBe("if .a == -3 { .a = 4 }");
   expect(value("null", "{{a}}\n")).toBe('if .a == null { .a = "\\{\\{a\\}\\}\\n" }');

@@ -1,12 +1,12 @@
 import { isObject, parseExact, scalar } from "../../format/exact";
-import { pathOf } from "../../forms/suggest";
+import { vrlPathOf } from "../../forms/suggest";
 
 /** An edit to one field, applied to many messages. */
 export interface FieldEdit {
   /** The field's path. */
   readonly field: string;
   /** The field's JSON value in the example. */
-  readonly was: string;
+  readonly original: string;
   /** The new path. */
   readonly name: string;
   /** The replacement value, as typed. */
@@ -14,11 +14,11 @@ export interface FieldEdit {
 }
 
 /** An edit that changes nothing. */
-export const unchanged = (field: string, was: string): FieldEdit => ({
+export const unchanged = (field: string, original: string): FieldEdit => ({
   field,
-  was,
+  original,
   name: field,
-  value: scalar(parseExact(was)),
+  value: scalar(parseExact(original)),
 });
 
 const ESCAPED: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\0": "\\0" };
@@ -39,25 +39,27 @@ function literal(json: string): string {
 }
 
 /** Converts input to JSON: a string if the original was one, otherwise whatever it parses as. */
-function typedAs(was: string, typed: string): string {
-  if (was.startsWith('"')) return JSON.stringify(typed);
+function inputToJson(original: string, inputText: string): string {
+  if (original.startsWith('"')) return JSON.stringify(inputText);
   try {
-    const value = parseExact(typed);
-    return isObject(value) || Array.isArray(value) ? JSON.stringify(typed) : typed.trim();
+    const value = parseExact(inputText);
+    return isObject(value) || Array.isArray(value) ? JSON.stringify(inputText) : inputText.trim();
   } catch {
-    return JSON.stringify(typed);
+    return JSON.stringify(inputText);
   }
 }
 
 /** Generates the VRL program for the edits. A value is replaced only where it equals the example's. */
 export function programOf(changes: readonly FieldEdit[]): string {
   return changes
-    .flatMap(({ field, was, name, value }) => {
-      const [from, to] = [pathOf(field), pathOf(name.trim())];
-      const isNew = value !== unchanged(field, was).value;
+    .flatMap(({ field, original, name, value }) => {
+      const [from, to] = [vrlPathOf(field), vrlPathOf(name.trim())];
+      const isNew = value !== unchanged(field, original).value;
       const isMoved = name.trim() !== "" && name.trim() !== field;
       return [
-        ...(isNew ? [`if ${from} == ${literal(was)} { ${from} = ${literal(typedAs(was, value))} }`] : []),
+        ...(isNew
+          ? [`if ${from} == ${literal(original)} { ${from} = ${literal(inputToJson(original, value))} }`]
+          : []),
         ...(isMoved ? [`if exists(${from}) { ${to} = del(${from}) }`] : []),
       ];
     })

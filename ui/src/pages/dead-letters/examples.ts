@@ -1,17 +1,22 @@
 import { queryOptions, type QueryClient } from "@tanstack/react-query";
 import { api, data, csrfHeader } from "../../api/client";
-import { letterQuery, lettersQuery, type DeadLetter, type LetterFilter } from "../../api/deadLetters";
+import {
+  deadLetterQuery,
+  deadLettersQuery,
+  type DeadLetter,
+  type DeadLetterFilter,
+} from "../../api/deadLetters";
 import type { SelectedIds } from "../../components/selection/selectedIds";
-import { correctionText as text } from "../../text/deadLetters";
+import { transformText as text } from "../../text/deadLetters";
 import { sampleOf, viewOf } from "../workflow/trace/sample";
 import { indented } from "./payload";
-import { opened } from "./search";
+import { parseDeadLetterId } from "./search";
 
 /** Number of messages previewed. */
-const SHOWN = 3;
+const MAX_SHOWN = 3;
 
-export interface Corrected {
-  readonly letter: DeadLetter;
+export interface TransformPreview {
+  readonly deadLetter: DeadLetter;
   readonly before: string;
   readonly after?: string;
   readonly error?: string;
@@ -21,35 +26,38 @@ export interface Corrected {
 export const examplesQuery = (
   client: QueryClient,
   workflow: string,
-  filter: LetterFilter,
-  picked: SelectedIds,
+  filter: DeadLetterFilter,
+  selected: SelectedIds,
 ) => {
-  const names = [...picked].slice(0, SHOWN);
+  const names = [...selected].slice(0, MAX_SHOWN);
   return queryOptions({
     queryKey: ["dead-letters", workflow, "examples", filter, names],
     queryFn: async () => {
-      const found =
+      const ids =
         names.length > 0
-          ? names.flatMap((name) => opened(name) ?? [])
-          : (await client.query(lettersQuery(workflow, filter, { limit: SHOWN }))).data.slice(0, SHOWN);
-      return Promise.all(found.map(({ node, seq }) => client.query(letterQuery(workflow, node, seq))));
+          ? names.flatMap((name) => parseDeadLetterId(name) ?? [])
+          : (await client.query(deadLettersQuery(workflow, filter, { limit: MAX_SHOWN }))).data.slice(
+              0,
+              MAX_SHOWN,
+            );
+      return Promise.all(ids.map(({ node, seq }) => client.query(deadLetterQuery(workflow, node, seq))));
     },
   });
 };
 
 /** Runs a program on some dead letters for the preview. */
-export const correctedQuery = (deadLetters: readonly DeadLetter[], program: string) =>
+export const transformPreviewQuery = (deadLetters: readonly DeadLetter[], program: string) =>
   queryOptions({
     queryKey: ["corrected", deadLetters.map(({ node, seq }) => `${node}/${seq}`), program],
     enabled: program !== "" && deadLetters.length > 0,
     placeholderData: (before) => before,
-    queryFn: () => Promise.all(deadLetters.map((deadLetter) => corrected(deadLetter, program))),
+    queryFn: () => Promise.all(deadLetters.map((deadLetter) => previewTransform(deadLetter, program))),
   });
 
 /** Runs the program on one dead letter by tracing it through a single-step graph. */
-async function corrected(deadLetter: DeadLetter, vrl: string): Promise<Corrected> {
+async function previewTransform(deadLetter: DeadLetter, vrl: string): Promise<TransformPreview> {
   const view = viewOf(deadLetter);
-  if (!view) return { letter: deadLetter, before: "", error: text.nothing };
+  if (!view) return { deadLetter, before: "", error: text.noMessage };
   const before = indented(view.payload);
   const workflow = {
     nodes: [
@@ -64,8 +72,8 @@ async function corrected(deadLetter: DeadLetter, vrl: string): Promise<Corrected
   };
   const body = { workflow, message: sampleOf(view) };
   const { steps } = await data(api.POST("/api/workflows/trace", { params: csrfHeader, body }));
-  const step = steps.find((each) => each.node === "correct");
+  const step = steps.find((step) => step.node === "correct");
   const [output] = step?.outputs ?? [];
-  if (!output) return { letter: deadLetter, before, error: step?.error?.message ?? text.dropped };
-  return { letter: deadLetter, before, after: indented(output.message.payload) };
+  if (!output) return { deadLetter, before, error: step?.error?.message ?? text.dropped };
+  return { deadLetter, before, after: indented(output.message.payload) };
 }

@@ -4,14 +4,14 @@ import {
   attemptsOf,
   byCount,
   failingSinceMs,
-  isOf,
+  matchesFilter,
   filterOfCause,
   mergePage,
   unresponsiveNodes,
 } from "./letters";
-import { letterSearch, opened } from "./search";
+import { deadLetterSearch, parseDeadLetterId } from "./search";
 
-function letter(node: string, seq: number, over: Partial<DeadLetter> = {}): DeadLetter {
+function deadLetter(node: string, seq: number, overrides: Partial<DeadLetter> = {}): DeadLetter {
   return {
     node,
     seq,
@@ -23,11 +23,11 @@ function letter(node: string, seq: number, over: Partial<DeadLetter> = {}): Dead
     attempts: 1,
     at_ms: seq,
     state: "open",
-    ...over,
+    ...overrides,
   };
 }
 
-function cause(over: Partial<Cause>): Cause {
+function cause(overrides: Partial<Cause>): Cause {
   return {
     workflow: "orders",
     origin: { at: "sink", id: "pg" },
@@ -39,13 +39,13 @@ function cause(over: Partial<Cause>): Cause {
     again: 0,
     first_ms: 1,
     last_ms: 2,
-    ...over,
+    ...overrides,
   };
 }
 
 test("sorts causes by count, then by most recent occurrence", () => {
-  const found = byCount([cause({ count: 2 }), cause({ count: 9 }), cause({ count: 2, last_ms: 8 })]);
-  expect(found.map((each) => [each.count, each.last_ms])).toEqual([
+  const actual = byCount([cause({ count: 2 }), cause({ count: 9 }), cause({ count: 2, last_ms: 8 })]);
+  expect(actual.map((item) => [item.count, item.last_ms])).toEqual([
     [9, 2],
     [2, 8],
     [2, 2],
@@ -55,17 +55,21 @@ test("sorts causes by count, then by most recent occurrence", () => {
 test("a cause maps to a filter and is recognized from the URL", () => {
   const atNode = cause({ origin: { at: "node", id: "map" }, kind: "transform" });
   expect(filterOfCause(cause({}))).toEqual({ origin: "pg", kind: "rejected", reason: "no # left" });
-  expect(isOf(atNode, letterSearch(filterOfCause(atNode) as Record<string, unknown>))).toBe(true);
-  expect(isOf(cause({}), { kind: "rejected" })).toBe(false);
+  expect(matchesFilter(atNode, deadLetterSearch(filterOfCause(atNode) as Record<string, unknown>))).toBe(
+    true,
+  );
+  expect(matchesFilter(cause({}), { kind: "rejected" })).toBe(false);
 });
 
 test("pages across nodes have no duplicates or gaps", () => {
-  const stored = [1, 2, 3, 4].map((seq) => letter("a", seq)).concat([2, 900].map((seq) => letter("b", seq)));
+  const stored = [1, 2, 3, 4]
+    .map((seq) => deadLetter("a", seq))
+    .concat([2, 900].map((seq) => deadLetter("b", seq)));
   const fetchPage = (from: number, limit: number) => ({
     total: stored.length,
     nodes: ["a", "b"].map((node) => ({ node, answered: true })),
     data: ["a", "b"].flatMap((node) =>
-      stored.filter((each) => each.node === node && each.seq >= from).slice(0, limit),
+      stored.filter((item) => item.node === node && item.seq >= from).slice(0, limit),
     ),
   });
   const seen: string[] = [];
@@ -75,7 +79,7 @@ test("pages across nodes have no duplicates or gaps", () => {
     seen.push(...rows.map((row) => row.message_id));
     from = next;
   }
-  expect(seen.sort()).toEqual(stored.map((each) => each.message_id).sort());
+  expect(seen.sort()).toEqual(stored.map((item) => item.message_id).sort());
 });
 
 test("names the nodes that did not respond", () => {
@@ -87,16 +91,16 @@ test("names the nodes that did not respond", () => {
 });
 
 test("parses the URL state and ignores invalid values", () => {
-  expect(letterSearch({ workflow: 7, closed: true, from: "x", open: "a/b", kind: "" })).toEqual({
+  expect(deadLetterSearch({ workflow: 7, closed: true, from: "x", open: "a/b", kind: "" })).toEqual({
     workflow: "7",
     closed: true,
   });
-  expect(opened("node-1/42")).toEqual({ node: "node-1", seq: 42 });
+  expect(parseDeadLetterId("node-1/42")).toEqual({ node: "node-1", seq: 42 });
 });
 
 test("a replay that fails again keeps its age and attempt count", () => {
   const before = { node: "a", seq: 1, attempts: 8, first_ms: 100 };
-  const again = letter("a", 900, { attempts: 4, replay_of: before });
+  const again = deadLetter("a", 900, { attempts: 4, replay_of: before });
   expect([failingSinceMs(again), attemptsOf(again)]).toEqual([100, 12]);
-  expect([failingSinceMs(letter("a", 7)), attemptsOf(letter("a", 7))]).toEqual([7, 1]);
+  expect([failingSinceMs(deadLetter("a", 7)), attemptsOf(deadLetter("a", 7))]).toEqual([7, 1]);
 });

@@ -1,13 +1,13 @@
-import type { Cause, DeadLetter, DeadLetterPage, LetterFilter } from "../../api/deadLetters";
+import type { Cause, DeadLetter, DeadLetterPage, DeadLetterFilter } from "../../api/deadLetters";
 
 /** The filter that selects a cause's dead letters. */
-export function filterOfCause(cause: Cause): LetterFilter {
+export function filterOfCause(cause: Cause): DeadLetterFilter {
   const { origin, kind, reason } = cause;
   return { origin: origin.id, kind, reason };
 }
 
 /** Whether a filter selects exactly this cause. */
-export function isOf(cause: Cause, { origin, kind, reason }: LetterFilter): boolean {
+export function matchesFilter(cause: Cause, { origin, kind, reason }: DeadLetterFilter): boolean {
   return cause.reason === reason && cause.kind === kind && cause.origin.id === origin;
 }
 
@@ -37,7 +37,7 @@ export function mergePage(page: DeadLetterPage, limit: number): MergedPage {
 }
 
 /** A dead letter's ID: its node and sequence number. */
-export function nameOf(deadLetter: { node: string; seq: number }): string {
+export function deadLetterId(deadLetter: { node: string; seq: number }): string {
   return `${deadLetter.node}/${deadLetter.seq}`;
 }
 

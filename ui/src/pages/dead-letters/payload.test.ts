@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compacted, differing, indented, chunkAt, forReplay, SHOWN_MAX, forEditing } from "./payload";
+import { compacted, differingRange, indented, chunkAt, forReplay, SHOWN_MAX, forEditing } from "./payload";
 
 /**
  * Things that a parse and serialize would alter: large integers, trailing zeros, escapes and duplicate keys.
@@ -34,20 +34,20 @@ test("D14: a large message is split into 64 KiB chunks that add up to the whole"
   for (const text of [lines, "😀".repeat(100_000), `a${"😀".repeat(100_000)}`]) {
     let seen = "";
     while (seen.length < text.length) {
-      const piece = chunkAt(text, seen.length);
-      expect(piece.shown.length).toBeLessThanOrEqual(SHOWN_MAX);
-      expect(piece.before).toBe(seen);
-      expect(piece.before + piece.shown + piece.after).toBe(text);
+      const chunk = chunkAt(text, seen.length);
+      expect(chunk.shown.length).toBeLessThanOrEqual(SHOWN_MAX);
+      expect(chunk.before).toBe(seen);
+      expect(chunk.before + chunk.shown + chunk.after).toBe(text);
       // A lone surrogate cannot be encoded as UTF-8 and would not round-trip.
-      expect(new TextDecoder().decode(new TextEncoder().encode(piece.shown))).toBe(piece.shown);
-      seen += piece.shown;
+      expect(new TextDecoder().decode(new TextEncoder().encode(chunk.shown))).toBe(chunk.shown);
+      seen += chunk.shown;
     }
   }
 });
 
 test("D14: a diff of a large message covers only the changed region", () => {
   const text = "x".repeat(1_000_000);
-  const [before, after] = differing(`${text}old${text}`, `${text}new${text}`);
+  const [before, after] = differingRange(`${text}old${text}`, `${text}new${text}`);
   expect(before).toContain("old");
   expect(after).toContain("new");
   expect(before.length).toBeLessThan(2_000);

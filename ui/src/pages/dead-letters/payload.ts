@@ -3,7 +3,7 @@ export const SHOWN_MAX = 64 * 1024;
 
 const SPACE = /\s/;
 
-/** Returns the offset after the string that starts at `at`. */
+/** Returns the offset after the string that starts at `offset`. */
 function afterString(json: string, offset: number): number {
   let end = offset + 1;
   while (end < json.length && json[end] !== '"') end += json[end] === "\\" ? 2 : 1;
@@ -85,35 +85,35 @@ export interface TextChunk {
   readonly after: string;
 }
 
-const isHalf = (text: string, offset: number) => {
+const isLowSurrogate = (text: string, offset: number) => {
   const code = text.charCodeAt(offset);
   return code >= 0xdc00 && code < 0xe000;
 };
 
 /** Cuts a chunk that starts at `from`. It never splits a character, and ends at a line break if possible. */
 export function chunkAt(text: string, from: number): TextChunk {
-  const begin = isHalf(text, from) ? from - 1 : from;
-  let end = Math.min(text.length, begin + SHOWN_MAX);
+  const start = isLowSurrogate(text, from) ? from - 1 : from;
+  let end = Math.min(text.length, start + SHOWN_MAX);
   if (end < text.length) {
     const line = text.lastIndexOf("\n", end - 1) + 1;
-    if (line > begin) end = line;
-    else if (isHalf(text, end)) end -= 1;
+    if (line > start) end = line;
+    else if (isLowSurrogate(text, end)) end -= 1;
   }
-  return { before: text.slice(0, begin), shown: text.slice(begin, end), after: text.slice(end) };
+  return { before: text.slice(0, start), shown: text.slice(start, end), after: text.slice(end) };
 }
 
 /** Characters of context around a change. */
-const AROUND = 400;
+const CONTEXT_CHARS = 400;
 
 /** The range in which two texts differ, shortened for display. */
-export function differing(before: string, after: string): [string, string] {
+export function differingRange(before: string, after: string): [string, string] {
   if (before.length + after.length <= 2 * SHOWN_MAX) return [before, after];
   const short = Math.min(before.length, after.length);
   let head = 0;
   while (head < short && before[head] === after[head]) head += 1;
   let tail = 0;
   while (tail < short - head && before.at(-1 - tail) === after.at(-1 - tail)) tail += 1;
-  const from = Math.max(0, head - AROUND);
-  const cut = (text: string) => text.slice(from, text.length - Math.max(0, tail - AROUND));
+  const from = Math.max(0, head - CONTEXT_CHARS);
+  const cut = (text: string) => text.slice(from, text.length - Math.max(0, tail - CONTEXT_CHARS));
   return [chunkAt(cut(before), 0).shown, chunkAt(cut(after), 0).shown];
 }

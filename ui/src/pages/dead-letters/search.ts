@@ -1,8 +1,8 @@
 import { stringParam } from "../../app/searchParams";
-import type { LetterFilter } from "../../api/deadLetters";
+import type { DeadLetterFilter } from "../../api/deadLetters";
 
 /** The page's URL state. */
-export interface LetterSearch extends LetterFilter {
+export interface DeadLetterSearch extends DeadLetterFilter {
   readonly workflow?: string;
   /** The sequence number at which the page starts. */
   readonly from?: number;
@@ -11,7 +11,7 @@ export interface LetterSearch extends LetterFilter {
 }
 
 /** Parses the URL state, ignoring invalid values. */
-export function letterSearch(search: Record<string, unknown>): LetterSearch {
+export function deadLetterSearch(search: Record<string, unknown>): DeadLetterSearch {
   const from = Number(search["from"]);
   return {
     ...stringParam(search, "workflow"),
@@ -29,7 +29,14 @@ export function letterSearch(search: Record<string, unknown>): LetterSearch {
 }
 
 /** Extracts the list filter from the URL state. */
-export function filterOf({ node, origin, kind, reason, contains, closed }: LetterSearch): LetterFilter {
+export function filterOf({
+  node,
+  origin,
+  kind,
+  reason,
+  contains,
+  closed,
+}: DeadLetterSearch): DeadLetterFilter {
   return {
     ...(node === undefined ? {} : { node }),
     ...(origin === undefined ? {} : { origin }),
@@ -41,8 +48,8 @@ export function filterOf({ node, origin, kind, reason, contains, closed }: Lette
 }
 
 /** Parses the open dead letter's node and sequence number. */
-export function opened(open: string | undefined): { node: string; seq: number } | undefined {
+export function parseDeadLetterId(open: string | undefined): { node: string; seq: number } | undefined {
   if (open === undefined) return undefined;
-  const cut = open.lastIndexOf("/");
-  return { node: open.slice(0, cut), seq: Number(open.slice(cut + 1)) };
+  const separator = open.lastIndexOf("/");
+  return { node: open.slice(0, separator), seq: Number(open.slice(separator + 1)) };
 }

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { deadLetters as strings } from "../../text/deadLetters";
+import { deadLetterText as strings } from "../../text/deadLetters";
 import { NONE } from "../../components/selection/selectedIds";
 import { selections } from "./selection";
 
 const names = (...list: string[]) => new Set(list);
 
 test("D16: labels distinguish selected rows from all matches", () => {
-  expect(strings.actOn("replay", 4120, true)).toBe("Replay all 4,120 matching");
-  expect(strings.actOn("discard", 3, false)).toBe("Discard 3 selected");
+  expect(strings.bulkLabel("replay", 4120, true)).toBe("Replay all 4,120 matching");
+  expect(strings.bulkLabel("discard", 3, false)).toBe("Discard 3 selected");
 });
 
 test("D16: all matches become one job with the filter, regardless of the page", () => {
@@ -23,5 +23,5 @@ test("selected rows are grouped by node", () => {
     { node: "b", seqs: [1], all: false },
   ]);
   const many = Array.from({ length: 10_001 }, (_, seq) => `a/${seq}`);
-  expect(selections(names(...many), {}).map((each) => each.seqs?.length)).toEqual([10_000, 1]);
+  expect(selections(names(...many), {}).map((item) => item.seqs?.length)).toEqual([10_000, 1]);
 });

@@ -1,12 +1,12 @@
-import type { Job, LetterFilter, Selection } from "../../api/deadLetters";
+import type { Job, DeadLetterFilter, Selection } from "../../api/deadLetters";
 import type { SelectedIds } from "../../components/selection/selectedIds";
 
 /** Maximum sequence numbers per request. */
 const SEQS_MAX = 10_000;
 
 /** The job requests: the selected rows grouped by node, or all matches if none is selected. */
-export function selections(picked: SelectedIds, filter: LetterFilter): Selection[] {
-  if (picked.size === 0) {
+export function selections(selected: SelectedIds, filter: DeadLetterFilter): Selection[] {
+  if (selected.size === 0) {
     const { node, origin, kind, reason } = filter;
     return [
       {
@@ -19,7 +19,7 @@ export function selections(picked: SelectedIds, filter: LetterFilter): Selection
     ];
   }
   const byNode = new Map<string, number[]>();
-  for (const name of picked) {
+  for (const name of selected) {
     const cut = name.lastIndexOf("/");
     const node = name.slice(0, cut);
     byNode.set(node, [...(byNode.get(node) ?? []), Number(name.slice(cut + 1))]);

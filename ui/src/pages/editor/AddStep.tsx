@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { connectionsQuery } from "../../api/connections";
 import { describeNode } from "../../canvas/appearance";
 import { connectionError, type Graph } from "../../editor/graph";
-import { fits, ofConnection, type PaletteItem } from "../../editor/kinds";
+import { itemsAllowedAt, connectionItem, type PaletteItem } from "../../editor/kinds";
 import { editorText } from "../../text/editor";
 import { Choices, Picker } from "./Picker";
 import type { WorkbenchState } from "./useWorkbench";
@@ -16,22 +16,22 @@ const SAVED = { page: 1, limit: 50 } as const;
 /** Shows the step picker where the user pressed `+`, or the source picker in an empty graph. */
 export function AddStep({
   graph,
-  kinds,
+  items,
   workbench,
 }: {
   graph: Graph;
-  kinds: readonly PaletteItem[];
+  items: readonly PaletteItem[];
   workbench: WorkbenchState;
 }) {
-  const { asked, setAsked, actions, editing } = workbench;
+  const { picker, setPicker, actions, editing } = workbench;
   const isEmpty = graph.nodes.length === 0;
   const direction = isEmpty ? "source" : "sink";
   const { data: saved } = useQuery({
     ...connectionsQuery(`${direction}s`, SAVED),
-    enabled: isEmpty || asked !== undefined,
+    enabled: isEmpty || picker !== undefined,
   });
-  const all = [...kinds, ...(saved?.data.map((each) => ofConnection(direction, each)) ?? [])];
-  const close = () => setAsked(undefined);
+  const all = [...items, ...(saved?.data.map((item) => connectionItem(direction, item)) ?? [])];
+  const close = () => setPicker(undefined);
   if (isEmpty) {
     return (
       <Paper className="first-choice" withBorder p="md">
@@ -40,36 +40,36 @@ export function AddStep({
         </Title>
         <Choices
           label={text.first}
-          kinds={fits(all, "first")}
+          items={itemsAllowedAt(all, "first")}
           targets={[]}
-          onKind={(kind) => void actions.add(kind, undefined)}
-          onTarget={close}
+          onSelectItem={(item) => void actions.add(item, undefined)}
+          onSelectTarget={close}
           onClose={close}
         />
       </Paper>
     );
   }
-  if (!asked) return null;
-  const { spot, at, isWire } = asked;
-  const from = spot && "from" in spot ? spot : undefined;
-  const targets = from
-    ? graph.nodes.filter((node) => connectionError(graph, { ...from, to: node.id }) === undefined)
+  if (!picker) return null;
+  const { insertionPoint, anchor, isConnecting } = picker;
+  const start = insertionPoint && "from" in insertionPoint ? insertionPoint : undefined;
+  const targets = start
+    ? graph.nodes.filter((node) => connectionError(graph, { ...start, to: node.id }) === undefined)
     : [];
-  const title = from ? (isWire ? text.connect(from.from) : text.after(from.from)) : text.between;
+  const title = start ? (isConnecting ? text.connect(start.from) : text.after(start.from)) : text.between;
   return (
     <Picker
-      at={at}
+      anchor={anchor}
       title={title}
       hint={targets.length > 0 ? text.click : undefined}
-      kinds={isWire ? [] : fits(all, from ? "after" : "between")}
+      items={isConnecting ? [] : itemsAllowedAt(all, start ? "after" : "between")}
       targets={targets.map((node) => ({
         id: node.id,
         type: node.type,
-        line: describeNode(node) || node.type,
+        description: describeNode(node) || node.type,
       }))}
-      onKind={(kind) => void actions.add(kind, spot)}
-      onTarget={(to) => {
-        if (from) editing.onConnect({ ...from, to });
+      onSelectItem={(item) => void actions.add(item, insertionPoint)}
+      onSelectTarget={(to) => {
+        if (start) editing.onConnect({ ...start, to });
       }}
       onClose={close}
     />

@@ -11,12 +11,12 @@ import { editorText } from "../../text/editor";
 import { EditConnection } from "../connections/EditConnection";
 import { NewConnection } from "../connections/NewConnection";
 
-const text = editorText.end;
+const text = editorText.connection;
 
 /** The option label of an existing source or sink. */
 function labelOf(connection: JsonObject): string {
-  const { title, more } = namesOf(connection);
-  return more === "" ? title : `${title}: ${more}`;
+  const { title, subtitle } = namesOf(connection);
+  return subtitle === "" ? title : `${title}: ${subtitle}`;
 }
 
 /** Prefix of the options that create a new source or sink. */
@@ -28,28 +28,28 @@ export function ConnectionSettings({
   type,
   readOnly,
   onChoose,
-  onMake,
+  onCreate,
 }: {
   node: GraphNode & { readonly type: "source" | "sink" };
   /** The connector type being created. */
   type: string | undefined;
   readOnly: boolean;
   onChoose: (id: string) => void;
-  onMake: (type: string | undefined) => void;
+  onCreate: (type: string | undefined) => void;
 }) {
   const side = `${node.type}s` as const;
   const can = useCan();
   const [isOpen, { toggle }] = useDisclosure(false);
   const { data: connectors = [] } = useQuery(connectorsQuery);
   const { data: all } = useQuery(connectionsQuery(side, { page: 1, limit: 200 }));
-  const kinds = connectors.filter((each) => each.direction === node.type);
-  const newConnector = kinds.find((each) => each.type === type);
+  const available = connectors.filter((connector) => connector.direction === node.type);
+  const newConnector = available.find((item) => item.type === type);
   const loaded = useQuery({
     ...connectionQuery(side, node.ref_id ?? ""),
     enabled: Boolean(node.ref_id) && !newConnector,
   });
   const existingOptions =
-    all?.data.map((each) => ({ value: each.id, label: labelOf(documentOf(each)) })) ?? [];
+    all?.data.map((item) => ({ value: item.id, label: labelOf(documentOf(item)) })) ?? [];
   const isListed = !node.ref_id || existingOptions.some(({ value }) => value === node.ref_id);
   const options = isListed
     ? existingOptions
@@ -57,7 +57,7 @@ export function ConnectionSettings({
   return (
     <Stack gap="sm">
       <Select
-        label={text.which[node.type]}
+        label={text.label[node.type]}
         placeholder={text.choose}
         searchable
         disabled={readOnly}
@@ -66,12 +66,15 @@ export function ConnectionSettings({
           { group: text.saved, items: options },
           {
             group: text.new,
-            items: kinds.map((each) => ({ value: `${NEW}${each.type}`, label: text.make(each.title) })),
+            items: available.map((item) => ({
+              value: `${NEW}${item.type}`,
+              label: text.newOption(item.title),
+            })),
           },
         ]}
         onChange={(value) => {
           if (value === null) return;
-          if (value.startsWith(NEW)) onMake(value.slice(NEW.length));
+          if (value.startsWith(NEW)) onCreate(value.slice(NEW.length));
           else onChoose(value);
         }}
       />
@@ -80,8 +83,8 @@ export function ConnectionSettings({
           key={newConnector.type}
           side={side}
           connector={newConnector}
-          onOther={() => onMake(undefined)}
-          onMade={onChoose}
+          onChangeConnector={() => onCreate(undefined)}
+          onCreated={onChoose}
         />
       )}
       {!newConnector && node.ref_id && (
@@ -95,8 +98,8 @@ export function ConnectionSettings({
                 {text.hint}
               </Text>
               <Loaded query={loaded}>
-                {(found) => (
-                  <EditConnection key={node.ref_id} side={side} id={node.ref_id ?? ""} loaded={found} />
+                {(connection) => (
+                  <EditConnection key={node.ref_id} side={side} id={node.ref_id ?? ""} loaded={connection} />
                 )}
               </Loaded>
             </Stack>

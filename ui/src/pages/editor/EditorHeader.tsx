@@ -13,7 +13,7 @@ import { editorText } from "../../text/editor";
 import { text as base } from "../../text/en";
 import type { EditSession } from "./session";
 
-const text = editorText.fact;
+const text = editorText.status;
 
 /** Shows the draft state, the live version and the workflow's status. None is inferred from another. */
 export function EditorHeader({
@@ -68,9 +68,9 @@ export function EditorHeader({
 
 /** Whether the draft is saved, as confirmed by the server (D3). */
 function DraftStatus({ session, isDirty }: { session: EditSession; isDirty: boolean }) {
-  const { atMs, failed } = session.kept();
+  const { atMs, error } = session.saved();
   const now = useNow();
-  const statusText = failed
+  const statusText = error
     ? text.failed
     : isDirty
       ? text.saving
@@ -78,7 +78,7 @@ function DraftStatus({ session, isDirty }: { session: EditSession; isDirty: bool
         ? text.clean
         : `${text.saved} ${ago(atMs, Math.max(now, atMs))}`;
   return (
-    <Text size="sm" {...(failed ? { fw: 600, c: "red" } : {})} role="status" data-testid="draft">
+    <Text size="sm" {...(error ? { fw: 600, c: "red" } : {})} role="status" data-testid="draft">
       {statusText}
     </Text>
   );
@@ -118,17 +118,17 @@ function OtherDrafts({ id }: { id: string }) {
   if (others.length === 0) return null;
   return (
     <Text size="sm" c="dimmed" data-testid="others">
-      {text.others(others.map((each) => each.user).join(", "))}
+      {text.otherDrafts(others.map((item) => item.user).join(", "))}
     </Text>
   );
 }
 
 /** Warns that a newer version was published after this draft was started. */
 export function NewerVersionNotice({ session, loaded }: { session: EditSession; loaded: LoadedWorkflow }) {
-  const { base: baseVersion } = session.kept();
+  const { base: baseVersion } = session.saved();
   const { data: versions } = useQuery(versionsQuery(loaded.view.id, loaded.view.version));
   if (baseVersion.text === loaded.text) return null;
-  const author = versions?.data.find((each) => each.version === loaded.view.version)?.author ?? "";
+  const author = versions?.data.find((item) => item.version === loaded.view.version)?.author ?? "";
   return (
     <Alert color="yellow" p="xs" radius={0} data-testid="newer">
       {text.newer(loaded.view.version, author)}

@@ -9,19 +9,19 @@ import { useOpened } from "./useOpened";
 /** The workflow editor page. */
 export function EditorPage() {
   const { id } = useParams({ from: "/inside/workflows/$id/edit" });
-  const [round, setRound] = useState(0);
-  return <Opening key={`${id} ${round}`} id={id} onReload={() => setRound(round + 1)} />;
+  const [resetKey, setResetKey] = useState(0);
+  return <EditorLoader key={`${id} ${resetKey}`} id={id} onReload={() => setResetKey(resetKey + 1)} />;
 }
 
-function Opening({ id, onReload }: { id: string; onReload: () => void }) {
+function EditorLoader({ id, onReload }: { id: string; onReload: () => void }) {
   const { session, loaded, error } = useOpened(id);
   const navigate = useNavigate();
   if (session) {
-    const onNamed = (name: string) => {
+    const onRenamed = (name: string) => {
       endSession(session);
       void navigate({ to: "/workflows/$id/edit", params: { id: name }, replace: true });
     };
-    return <Workbench session={session} loaded={loaded} onReload={onReload} onNamed={onNamed} />;
+    return <Workbench session={session} loaded={loaded} onReload={onReload} onRenamed={onRenamed} />;
   }
   return error == null ? <Loading /> : <ErrorAlert error={error} retry={onReload} />;
 }

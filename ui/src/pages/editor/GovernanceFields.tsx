@@ -8,7 +8,7 @@ import { ServerMessage } from "../../components/ServerMessage";
 import { governanceText as text, schemaText } from "../../text/schemas";
 
 /** Maximum registered schemas offered. */
-const OFFERED = { page: 1, limit: 200 } as const;
+const OPTIONS_LIMIT = { page: 1, limit: 200 } as const;
 
 /** The schema that the workflow's messages are validated against. */
 export function GovernanceFields({
@@ -25,10 +25,10 @@ export function GovernanceFields({
   const governance = governanceOf(document);
   const change = (part: Partial<Governance>) => onChange({ ...governance, ...part });
   const input = (pointer: string) => {
-    const own = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
+    const errors = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
     const error =
-      own.length > 0 ? (
-        <ServerMessage>{own.map(({ message }) => message).join("; ")}</ServerMessage>
+      errors.length > 0 ? (
+        <ServerMessage>{errors.map(({ message }) => message).join("; ")}</ServerMessage>
       ) : undefined;
     return { id: pointer, disabled: readOnly, error };
   };
@@ -46,11 +46,11 @@ export function GovernanceFields({
           data={[
             { value: "", label: text.unset },
             ...SCHEMA_TYPES.map((value) => ({ value, label: schemaText.type[value] })),
-            { value: "registry", label: text.kept },
+            { value: "registry", label: text.registry },
           ]}
         />
         {governance.type === "registry" && (
-          <Registered said={governance} input={input("/schema")} onChange={change} />
+          <RegisteredSchemaFields governance={governance} input={input("/schema")} onChange={change} />
         )}
         {governance.type !== "" && governance.type !== "registry" && (
           <Textarea
@@ -93,41 +93,41 @@ export function GovernanceFields({
   );
 }
 
-function Registered({
-  said,
+function RegisteredSchemaFields({
+  governance,
   input,
   onChange,
 }: {
-  said: Governance;
+  governance: Governance;
   input: object;
   onChange: (part: Partial<Governance>) => void;
 }) {
-  const { data: schemas } = useQuery(schemasQuery(OFFERED));
+  const { data: schemas } = useQuery(schemasQuery(OPTIONS_LIMIT));
   const names = schemas?.data.map(({ id }) => id) ?? [];
-  const chosen = schemas?.data.find(({ id }) => id === said.schema);
+  const selected = schemas?.data.find(({ id }) => id === governance.schema);
   const versions = Array.from(
-    { length: chosen?.version ?? 0 },
-    (_, index) => `${(chosen?.version ?? 0) - index}`,
+    { length: selected?.version ?? 0 },
+    (_, index) => `${(selected?.version ?? 0) - index}`,
   );
   return (
     <>
       <NativeSelect
         {...input}
         label={text.name}
-        value={said.schema}
+        value={governance.schema}
         onChange={(event) => onChange({ schema: event.currentTarget.value, version: "" })}
         data={[
           { value: "", label: text.choose },
           ...names,
-          ...(said.schema === "" || names.includes(said.schema) ? [] : [said.schema]),
+          ...(governance.schema === "" || names.includes(governance.schema) ? [] : [governance.schema]),
         ]}
       />
-      {chosen && (
+      {selected && (
         <NativeSelect
           label={text.version}
-          value={said.version}
+          value={governance.version}
           onChange={(event) => onChange({ version: event.currentTarget.value })}
-          data={[{ value: "", label: text.latest(chosen.version) }, ...versions]}
+          data={[{ value: "", label: text.latest(selected.version) }, ...versions]}
         />
       )}
     </>

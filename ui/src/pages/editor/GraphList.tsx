@@ -51,14 +51,14 @@ export function GraphList({
   graph: Graph;
   problems: readonly ProblemAt[];
   guarantees: ReadonlyMap<string, Guarantee>;
-  onOpen: (picked: GraphElement) => void;
+  onOpen: (element: GraphElement) => void;
   /** Called to add a step; `undefined` for read-only users. */
   onAdd: EditHandlers["onAdd"] | undefined;
 }) {
-  const wrong = problemsByNode(graph, problems);
-  const ends = useConnections(graph);
-  const link = (label: string, picked: GraphElement) => (
-    <Anchor component="button" type="button" ta="start" onClick={() => onOpen(picked)}>
+  const errorCounts = problemsByNode(graph, problems);
+  const connections = useConnections(graph);
+  const link = (label: string, element: GraphElement) => (
+    <Anchor component="button" type="button" ta="start" onClick={() => onOpen(element)}>
       {label}
     </Anchor>
   );
@@ -68,12 +68,16 @@ export function GraphList({
       label: text.id,
       cell: ({ id }) => (
         <span>
-          {wrong.has(id) && "✕ "}
+          {errorCounts.has(id) && "✕ "}
           {link(id, { node: id })}
         </span>
       ),
     },
-    { key: "what", label: text.what, cell: (node) => appearanceLabel(appearanceOf(node, ends.get(node.id))) },
+    {
+      key: "what",
+      label: text.description,
+      cell: (node) => appearanceLabel(appearanceOf(node, connections.get(node.id))),
+    },
   ];
   const edges: Column<GraphEdge>[] = [
     {
@@ -82,13 +86,13 @@ export function GraphList({
       cell: ({ id, source_id, target_id }) => link(`${source_id} → ${target_id}`, { edge: id }),
     },
     { key: "branch", label: text.branch, cell: (edge) => branchOf(edge) ?? "–" },
-    { key: "promise", label: text.promise, cell: ({ id }) => guarantees.get(id)?.short ?? "–" },
+    { key: "promise", label: text.guarantee, cell: ({ id }) => guarantees.get(id)?.short ?? "–" },
   ];
   if (onAdd) {
     nodes.push({
       key: "add",
       label: strings.add,
-      quiet: true,
+      hideHeader: true,
       cell: (node) => (
         <Group gap="xs">
           {branches(node).map((branch) => (
@@ -106,7 +110,7 @@ export function GraphList({
     edges.push({
       key: "add",
       label: strings.add,
-      quiet: true,
+      hideHeader: true,
       cell: ({ id, source_id, target_id }) => (
         <Add label={canvasText.insert(source_id, target_id)} onAdd={(anchor) => onAdd({ edge: id }, anchor)}>
           {strings.add}

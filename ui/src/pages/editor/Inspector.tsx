@@ -8,7 +8,7 @@ import { text as base } from "../../text/en";
 const text = editorText.node;
 
 /** The panel's minimum width, maximum width and keyboard resize step, in pixels. */
-const [NARROW, WIDE, STEP] = [320, 900, 40];
+const [MIN_WIDTH, MAX_WIDTH, STEP] = [320, 900, 40];
 
 /** A resizable panel for the selection, next to the canvas and never over it. */
 export function Inspector({
@@ -23,19 +23,19 @@ export function Inspector({
   children: ReactNode;
 }) {
   const [width, setWidth] = useLocalStorage({ key: "hermod-inspect", defaultValue: 440 });
-  const from = useRef<{ x: number; width: number }>(undefined);
-  const draw = (to: number) => setWidth(Math.round(Math.min(WIDE, Math.max(NARROW, to))));
+  const dragStart = useRef<{ x: number; width: number }>(undefined);
+  const resize = (to: number) => setWidth(Math.round(Math.min(MAX_WIDTH, Math.max(MIN_WIDTH, to))));
   const onKeyDown = (event: KeyboardEvent) => {
-    if (event.key === "ArrowLeft") draw(width + STEP);
-    else if (event.key === "ArrowRight") draw(width - STEP);
+    if (event.key === "ArrowLeft") resize(width + STEP);
+    else if (event.key === "ArrowRight") resize(width - STEP);
     else return;
     event.preventDefault();
   };
   const onEscape = (event: KeyboardEvent) => {
     // An open dropdown inside the panel closes first.
-    const isTaken =
+    const isHandled =
       event.target instanceof Element && event.target.closest("[data-mantine-stop-propagation=true]");
-    if (event.key === "Escape" && !isTaken) onClose();
+    if (event.key === "Escape" && !isHandled) onClose();
   };
   return (
     <aside className="inspect" style={{ width }} aria-label={text.panel} onKeyDown={onEscape}>
@@ -43,21 +43,21 @@ export function Inspector({
         className="inspect-border"
         role="separator"
         aria-orientation="vertical"
-        aria-label={text.wider}
-        aria-valuemin={NARROW}
-        aria-valuemax={WIDE}
+        aria-label={text.resize}
+        aria-valuemin={MIN_WIDTH}
+        aria-valuemax={MAX_WIDTH}
         aria-valuenow={width}
         tabIndex={0}
         onKeyDown={onKeyDown}
         onPointerDown={(event: PointerEvent) => {
           event.currentTarget.setPointerCapture(event.pointerId);
-          from.current = { x: event.clientX, width };
+          dragStart.current = { x: event.clientX, width };
         }}
         onPointerMove={(event) => {
-          if (from.current) draw(from.current.width + from.current.x - event.clientX);
+          if (dragStart.current) resize(dragStart.current.width + dragStart.current.x - event.clientX);
         }}
         onPointerUp={() => {
-          from.current = undefined;
+          dragStart.current = undefined;
         }}
       />
       <div className="inspect-content">

@@ -19,16 +19,16 @@ export function Minimap({ graph }: { graph: Graph }) {
   const view = useStore(({ transform: [x, y, zoom], width, height }) => {
     return { x: -x / zoom, y: -y / zoom, width: width / zoom, height: height / zoom };
   }, shallow);
-  const isWhole =
+  const isFullyVisible =
     box.x >= view.x &&
     box.y >= view.y &&
     box.x + box.width <= view.x + view.width &&
     box.y + box.height <= view.y + view.height;
-  if (isWhole) return null;
-  const go = ({ buttons, clientX, clientY }: PointerEvent) => {
-    const measure = svg.current?.getScreenCTM()?.inverse();
-    if (buttons !== 1 || !measure) return;
-    const { x, y } = new DOMPoint(clientX, clientY).matrixTransform(measure);
+  if (isFullyVisible) return null;
+  const panTo = ({ buttons, clientX, clientY }: PointerEvent) => {
+    const matrix = svg.current?.getScreenCTM()?.inverse();
+    if (buttons !== 1 || !matrix) return;
+    const { x, y } = new DOMPoint(clientX, clientY).matrixTransform(matrix);
     void setCenter(x, y, { zoom: getZoom() });
   };
   return (
@@ -41,9 +41,9 @@ export function Minimap({ graph }: { graph: Graph }) {
         viewBox={`${box.x} ${box.y} ${box.width} ${box.height}`}
         onPointerDown={(event) => {
           event.currentTarget.setPointerCapture(event.pointerId);
-          go(event);
+          panTo(event);
         }}
-        onPointerMove={go}
+        onPointerMove={panTo}
       >
         <Shapes d={shapes} />
         <rect className="overview-view" {...view} />

@@ -32,7 +32,7 @@ export function MoreMenu({
 }) {
   const { id } = session;
   const navigate = useNavigate();
-  const [isAsked, setAsked] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const isText = search.view === "text";
   const discard = useMutation({
     mutationFn: async () => {
@@ -41,7 +41,7 @@ export function MoreMenu({
     },
     onSuccess: async () => {
       notifications.show({ message: editorText.discard.done });
-      setAsked(false);
+      setConfirming(false);
       if (loaded) onDiscarded();
       else await navigate({ to: "/workflows" });
     },
@@ -57,7 +57,7 @@ export function MoreMenu({
         <Menu.Dropdown>
           <Menu.Item onClick={() => onShow({ settings: true })}>{text.settings}</Menu.Item>
           <Menu.Item onClick={() => onShow(isText ? {} : { view: "text" })}>
-            {isText ? text.picture : text.text}
+            {isText ? text.graphView : text.jsonView}
           </Menu.Item>
           {loaded && (
             <Menu.Item
@@ -71,14 +71,14 @@ export function MoreMenu({
           {canEdit && (
             <>
               <Menu.Divider />
-              <Menu.Item color={DANGER} onClick={() => setAsked(true)}>
+              <Menu.Item color={DANGER} onClick={() => setConfirming(true)}>
                 {editorText.discard.action}
               </Menu.Item>
             </>
           )}
         </Menu.Dropdown>
       </Menu>
-      {isAsked && (
+      {isConfirming && (
         <Confirm
           title={editorText.discard.title}
           submit={editorText.discard.action}
@@ -86,7 +86,7 @@ export function MoreMenu({
           pending={discard.isPending}
           error={discard.error}
           onConfirm={() => discard.mutate()}
-          onClose={() => setAsked(false)}
+          onClose={() => setConfirming(false)}
         >
           {editorText.discard.text}
         </Confirm>

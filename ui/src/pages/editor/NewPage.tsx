@@ -11,13 +11,13 @@ import { editorText } from "../../text/editor";
 export function NewPage() {
   return (
     <RequirePermission operation="createWorkflow" role="Editor">
-      <Begin />
+      <RedirectToNewDraft />
     </RequirePermission>
   );
 }
 
-function Begin() {
-  const name = editorText.fresh;
+function RedirectToNewDraft() {
+  const name = editorText.defaultName;
   const drafts = useQuery({ ...draftsQuery, staleTime: 0 });
   const workflows = useQuery({ ...workflowsQuery({ search: name, limit: 200 }), staleTime: 0 });
   return (
@@ -25,7 +25,7 @@ function Begin() {
       {(ownDrafts) => (
         <Loaded query={workflows}>
           {({ data }) => {
-            const taken = [...ownDrafts.map((each) => each.workflow), ...data.map((each) => each.id)];
+            const taken = [...ownDrafts.map((draft) => draft.workflow), ...data.map((item) => item.id)];
             return <Navigate to="/workflows/$id/edit" params={{ id: freeId(taken, name) }} replace />;
           }}
         </Loaded>

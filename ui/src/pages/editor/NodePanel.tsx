@@ -33,11 +33,11 @@ export function NodeSettings({
   actions: Actions;
 }) {
   const schema = schemaOf(node);
-  const found = attachToFields(problems).map((problem) => ({
+  const fieldErrors = attachToFields(problems).map((problem) => ({
     ...problem,
     pointer: fieldOf(problem.pointer),
   }));
-  const form = { root: schema ?? {}, problems: found, readOnly, fields };
+  const form = { root: schema ?? {}, problems: fieldErrors, readOnly, fields };
   const configPointer = childPointer(pointer, "config");
   const config = {
     label: node.id,
@@ -72,11 +72,11 @@ export function NodeName({
   readOnly: boolean;
   onRename: (to: string) => void;
 }) {
-  const [typed, setTyped] = useState(id);
-  const newId = typed.trim();
+  const [inputText, setInputText] = useState(id);
+  const newId = inputText.trim();
   const isTaken = newId !== id && graph.nodes.some((node) => node.id === newId);
-  const take = () => {
-    if (newId === "" || newId === id || isTaken) setTyped(id);
+  const commit = () => {
+    if (newId === "" || newId === id || isTaken) setInputText(id);
     else onRename(newId);
   };
   return (
@@ -85,10 +85,10 @@ export function NodeName({
       variant="unstyled"
       autoComplete="off"
       readOnly={readOnly}
-      value={typed}
+      value={inputText}
       error={isTaken && text.taken}
-      onChange={(event) => setTyped(event.currentTarget.value)}
-      onBlur={take}
+      onChange={(event) => setInputText(event.currentTarget.value)}
+      onBlur={commit}
       onKeyDown={(event) => {
         if (event.key === "Enter") event.currentTarget.blur();
       }}

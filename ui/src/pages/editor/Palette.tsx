@@ -12,24 +12,24 @@ import { useHotkeys, useLocalStorage } from "@mantine/hooks";
 import { IconLayoutSidebarLeftCollapse, IconLayoutSidebarLeftExpand, IconSearch } from "@tabler/icons-react";
 import { memo, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
-import { searchKinds, type PaletteItem } from "../../editor/kinds";
+import { searchItems, type PaletteItem } from "../../editor/kinds";
 import { editorText, kindText } from "../../text/editor";
 
 const text = editorText.tool;
 
 /** The data transfer type for dragging a palette item. */
-export const DRAGGED = "application/x-hermod-kind";
+export const DRAG_TYPE = "application/x-hermod-kind";
 
 /** The step palette. Click to add a step after the selection, or drag to place it anywhere. */
 export const Palette = memo(function Palette({
-  kinds,
+  items,
   onAdd,
 }: {
-  kinds: readonly PaletteItem[];
-  onAdd: (kind: PaletteItem) => void;
+  items: readonly PaletteItem[];
+  onAdd: (item: PaletteItem) => void;
 }) {
   const [isOpen, setOpen] = useLocalStorage({ key: "hermod-palette", defaultValue: true });
-  const [typed, setTyped] = useState("");
+  const [inputText, setInputText] = useState("");
   const search = useRef<HTMLInputElement>(null);
   useHotkeys([
     [
@@ -52,7 +52,7 @@ export const Palette = memo(function Palette({
       </div>
     );
   }
-  const shown = searchKinds(kinds, typed);
+  const shown = searchItems(items, inputText);
   return (
     <section className="palette" aria-label={text.palette}>
       <Group gap={4} wrap="nowrap" p="xs">
@@ -64,8 +64,8 @@ export const Palette = memo(function Palette({
           placeholder={`${text.search} (${text.searchKey})`}
           leftSection={<IconSearch size={14} aria-hidden />}
           style={{ flex: 1 }}
-          value={typed}
-          onChange={(event) => setTyped(event.currentTarget.value)}
+          value={inputText}
+          onChange={(event) => setInputText(event.currentTarget.value)}
         />
         <ActionIcon variant="subtle" color="gray" aria-label={text.hide} onClick={() => setOpen(false)}>
           <IconLayoutSidebarLeftCollapse size={18} />
@@ -73,14 +73,14 @@ export const Palette = memo(function Palette({
       </Group>
       <ScrollArea style={{ flex: 1 }} viewportProps={{ tabIndex: -1 }}>
         {(["source", "transformation", "sink"] as const).map((group) => {
-          const ours = shown.filter((kind) => kind.group === group);
-          return ours.length === 0 ? null : (
+          const groupItems = shown.filter((item) => item.group === group);
+          return groupItems.length === 0 ? null : (
             <Stack key={group} gap={0} px="xs" pb="sm">
               <Text size="xs" fw={600} c="dimmed" pb={4}>
                 {kindText.groups[group]}
               </Text>
-              {ours.map((kind) => (
-                <Item key={kind.key} kind={kind} onAdd={onAdd} />
+              {groupItems.map((item) => (
+                <Item key={item.key} kind={item} onAdd={onAdd} />
               ))}
             </Stack>
           );
@@ -90,21 +90,21 @@ export const Palette = memo(function Palette({
   );
 });
 
-function Item({ kind, onAdd }: { kind: PaletteItem; onAdd: (kind: PaletteItem) => void }) {
+function Item({ kind: item, onAdd }: { kind: PaletteItem; onAdd: (item: PaletteItem) => void }) {
   return (
     <UnstyledButton
       className="palette-item"
       draggable
-      onDragStart={(event) => event.dataTransfer.setData(DRAGGED, kind.key)}
-      onClick={() => onAdd(kind)}
+      onDragStart={(event) => event.dataTransfer.setData(DRAG_TYPE, item.key)}
+      onClick={() => onAdd(item)}
     >
-      <KindIcon type={kind.icon} />
+      <KindIcon type={item.icon} />
       <span>
         <Text span size="sm" display="block">
-          {kind.title}
+          {item.title}
         </Text>
         <Text span size="xs" c="dimmed" display="block">
-          {kind.sentence}
+          {item.description}
         </Text>
       </span>
     </UnstyledButton>

@@ -2,7 +2,7 @@ import { Combobox, Group, Popover, Stack, Text, TextInput, useCombobox } from "@
 import { useWindowEvent } from "@mantine/hooks";
 import { useEffect, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
-import { searchKinds, type Group as KindGroup, type PaletteItem } from "../../editor/kinds";
+import { searchItems, type Group as KindGroup, type PaletteItem } from "../../editor/kinds";
 import { editorText, kindText } from "../../text/editor";
 
 const text = editorText.add;
@@ -11,25 +11,25 @@ const text = editorText.add;
 export interface Target {
   readonly id: string;
   readonly type: string;
-  readonly line: string;
+  readonly description: string;
 }
 
 const GROUPS: readonly KindGroup[] = ["source", "transformation", "sink", "saved"];
 
 interface Props {
   /** The screen position to anchor to. */
-  readonly at: DOMRect;
+  readonly anchor: DOMRect;
   readonly title: string;
   readonly hint: string | undefined;
-  readonly kinds: readonly PaletteItem[];
+  readonly items: readonly PaletteItem[];
   readonly targets: readonly Target[];
-  readonly onKind: (kind: PaletteItem) => void;
-  readonly onTarget: (id: string) => void;
+  readonly onSelectItem: (item: PaletteItem) => void;
+  readonly onSelectTarget: (id: string) => void;
   readonly onClose: () => void;
 }
 
 /** A searchable list of the items valid at a position. Enter selects the first. */
-export function Picker({ at, title, hint, onClose, ...choices }: Props) {
+export function Picker({ anchor, title, hint, onClose, ...choices }: Props) {
   const containerRef = useRef<HTMLDivElement>(null);
   // Clicking a step selects it as the target. Clicking anywhere else cancels.
   useWindowEvent("pointerdown", ({ target }) => {
@@ -50,10 +50,10 @@ export function Picker({ at, title, hint, onClose, ...choices }: Props) {
           ref={containerRef}
           style={{
             position: "fixed",
-            left: at.x,
-            top: at.y,
-            width: at.width,
-            height: at.height,
+            left: anchor.x,
+            top: anchor.y,
+            width: anchor.width,
+            height: anchor.height,
             pointerEvents: "none",
           }}
         />
@@ -76,35 +76,35 @@ export function Picker({ at, title, hint, onClose, ...choices }: Props) {
 /** The list without its popover. */
 export function Choices({
   label,
-  kinds,
+  items,
   targets,
-  onKind,
-  onTarget,
+  onSelectItem,
+  onSelectTarget,
   onClose,
-}: Omit<Props, "at" | "title" | "hint"> & { readonly label: string }) {
-  const [typed, setTyped] = useState("");
+}: Omit<Props, "anchor" | "title" | "hint"> & { readonly label: string }) {
+  const [inputText, setInputText] = useState("");
   const combobox = useCombobox({ opened: true });
   const { selectFirstOption } = combobox;
   const input = useRef<HTMLInputElement>(null);
-  const shown = searchKinds(kinds, typed);
+  const shown = searchItems(items, inputText);
   // While searching, order the groups by best match.
-  const groups = typed.trim() === "" ? GROUPS : [...new Set(shown.map((kind) => kind.group))];
-  const matchingTargets = targets.filter(({ id, line }) =>
-    `${id} ${line}`.toLowerCase().includes(typed.toLowerCase()),
+  const groups = inputText.trim() === "" ? GROUPS : [...new Set(shown.map((item) => item.group))];
+  const matchingTargets = targets.filter(({ id, description }) =>
+    `${id} ${description}`.toLowerCase().includes(inputText.toLowerCase()),
   );
   useEffect(() => {
     input.current?.focus({ preventScroll: true });
   }, []);
   useEffect(() => {
     selectFirstOption();
-  }, [typed, kinds.length, targets.length, selectFirstOption]);
+  }, [inputText, items.length, targets.length, selectFirstOption]);
   return (
     <Combobox
       store={combobox}
       onOptionSubmit={(value) => {
-        const kind = kinds.find((each) => each.key === value);
-        if (kind) onKind(kind);
-        else onTarget(value.slice(1));
+        const item = items.find((item) => item.key === value);
+        if (item) onSelectItem(item);
+        else onSelectTarget(value.slice(1));
       }}
     >
       <Combobox.EventsTarget withExpandedAttribute>
@@ -113,8 +113,8 @@ export function Choices({
           role="combobox"
           aria-label={label}
           placeholder={editorText.tool.search}
-          value={typed}
-          onChange={(event) => setTyped(event.currentTarget.value)}
+          value={inputText}
+          onChange={(event) => setInputText(event.currentTarget.value)}
           onKeyDown={(event) => {
             if (event.key !== "Escape") return;
             event.stopPropagation();
@@ -124,30 +124,30 @@ export function Choices({
       </Combobox.EventsTarget>
       <Combobox.Options aria-label={label} mah={360} mt={6} style={{ overflowY: "auto" }}>
         {groups.map((group) => {
-          const ours = shown.filter((kind) => kind.group === group);
-          return ours.length === 0 ? null : (
+          const groupItems = shown.filter((item) => item.group === group);
+          return groupItems.length === 0 ? null : (
             <Combobox.Group key={group} label={kindText.groups[group]}>
-              {ours.map(({ key, icon, title, sentence }) => (
-                <Choice key={key} value={key} icon={icon} title={title} sentence={sentence} />
+              {groupItems.map(({ key, icon, title, description }) => (
+                <Choice key={key} value={key} icon={icon} title={title} description={description} />
               ))}
             </Combobox.Group>
           );
         })}
         {matchingTargets.length > 0 && (
           <Combobox.Group label={kindText.groups.connect}>
-            {matchingTargets.map(({ id, type, line }) => (
-              <Choice key={id} value={`→${id}`} icon={type} title={id} sentence={line} />
+            {matchingTargets.map(({ id, type, description }) => (
+              <Choice key={id} value={`→${id}`} icon={type} title={id} description={description} />
             ))}
           </Combobox.Group>
         )}
-        {shown.length + matchingTargets.length === 0 && <Combobox.Empty>{text.nothing}</Combobox.Empty>}
+        {shown.length + matchingTargets.length === 0 && <Combobox.Empty>{text.noResults}</Combobox.Empty>}
       </Combobox.Options>
     </Combobox>
   );
 }
 
-function Choice(props: { value: string; icon: string; title: string; sentence: string }) {
-  const { value, icon, title, sentence } = props;
+function Choice(props: { value: string; icon: string; title: string; description: string }) {
+  const { value, icon, title, description } = props;
   return (
     <Combobox.Option value={value}>
       <Group gap="xs" wrap="nowrap" align="flex-start">
@@ -155,7 +155,7 @@ function Choice(props: { value: string; icon: string; title: string; sentence: s
         <Stack gap={0} style={{ minWidth: 0 }}>
           <Text size="sm">{title}</Text>
           <Text size="xs" className="picker-sentence">
-            {sentence}
+            {description}
           </Text>
         </Stack>
       </Group>

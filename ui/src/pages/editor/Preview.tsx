@@ -20,7 +20,7 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { ServerMessage } from "../../components/ServerMessage";
 import { editorText } from "../../text/editor";
 import type { Sample } from "./sample";
-import type { Traced } from "./useTrace";
+import type { TraceResult } from "./useTrace";
 
 const text = editorText.preview;
 
@@ -41,19 +41,19 @@ export function Preview({
 }: {
   id: string;
   graph: Graph;
-  traced: Traced | undefined;
+  traced: TraceResult | undefined;
   error: unknown;
 }) {
   if (!traced) return error == null ? null : <ErrorAlert error={error} />;
-  const done = stepResultAt(graph, traced.trace, id);
-  const { input, outputs, outcome, error: reason } = done;
+  const result = stepResultAt(graph, traced.trace, id);
+  const { input, outputs, outcome, error: reason } = result;
   const [out] = outputs;
   if (!input) return <Text size="sm">{text.notReached}</Text>;
   return (
     <Stack gap="xs">
-      <Outcome done={done} />
+      <Outcome result={result} />
       {traced.problems.length > 0 && outcome === undefined && (
-        <Alert color="yellow" p="xs" title={text.stuck}>
+        <Alert color="yellow" p="xs" title={text.blocked}>
           <List size="sm">
             {traced.problems.map((problem) => (
               <List.Item key={problem.pointer + problem.message}>
@@ -68,7 +68,7 @@ export function Preview({
   );
 }
 
-function Outcome({ done: { outcome, outputs, error } }: { done: StepResult }) {
+function Outcome({ result: { outcome, outputs, error } }: { result: StepResult }) {
   const [out] = outputs;
   if (outcome === "failed") {
     return (
@@ -122,7 +122,7 @@ function Fields({ before, after }: { before: string; after: string | undefined }
   );
 }
 
-function Row({ row: { path, kind, was, is }, hasOut }: { row: FieldComparison; hasOut: boolean }) {
+function Row({ row: { path, kind, before, after }, hasOut }: { row: FieldComparison; hasOut: boolean }) {
   const { sign, color } = MARKS[kind];
   return (
     <Table.Tr {...(color ? { bg: `var(--mantine-color-${color}-light)` } : {})} data-kind={kind}>
@@ -135,8 +135,8 @@ function Row({ row: { path, kind, was, is }, hasOut }: { row: FieldComparison; h
         )}
         {path}
       </Table.Td>
-      <Table.Td>{was ?? "–"}</Table.Td>
-      {hasOut && <Table.Td fw={kind === "same" ? 400 : 600}>{is ?? "–"}</Table.Td>}
+      <Table.Td>{before ?? "–"}</Table.Td>
+      {hasOut && <Table.Td fw={kind === "same" ? 400 : 600}>{after ?? "–"}</Table.Td>}
     </Table.Tr>
   );
 }
@@ -145,16 +145,16 @@ function Row({ row: { path, kind, was, is }, hasOut }: { row: FieldComparison; h
 export function SampleMessage({
   sample,
   onChange,
-  onTake,
+  onCapture,
 }: {
   sample: Sample;
   onChange: (next: Sample | undefined) => void;
   /** Captures the next live message; `undefined` if the workflow is not running. */
-  onTake: (() => Promise<string | undefined>) | undefined;
+  onCapture: (() => Promise<string | undefined>) | undefined;
 }) {
   const [isOpen, setOpen] = useState(false);
-  const take = useMutation({
-    mutationFn: async () => (await onTake?.()) ?? null,
+  const capture = useMutation({
+    mutationFn: async () => (await onCapture?.()) ?? null,
     onSuccess: (payload) => {
       if (payload !== null) onChange({ payload, origin: "live" });
     },
@@ -171,18 +171,23 @@ export function SampleMessage({
         <Button size="compact-xs" variant="subtle" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
           {text.edit}
         </Button>
-        {onTake && (
-          <Button size="compact-xs" variant="subtle" loading={take.isPending} onClick={() => take.mutate()}>
-            {text.take}
+        {onCapture && (
+          <Button
+            size="compact-xs"
+            variant="subtle"
+            loading={capture.isPending}
+            onClick={() => capture.mutate()}
+          >
+            {text.capture}
           </Button>
         )}
-        {sample.origin !== "madeUp" && (
+        {sample.origin !== "mock" && (
           <Button size="compact-xs" variant="subtle" onClick={() => onChange(undefined)}>
             {text.reset}
           </Button>
         )}
       </Group>
-      {take.data === null && (
+      {capture.data === null && (
         <Text size="sm" role="status">
           {text.none}
         </Text>

@@ -9,34 +9,34 @@ const text = editorText.problems;
 /** Validation errors, each linked to its field. */
 export function ProblemList({
   problems,
-  onGo,
+  onNavigate,
 }: {
   problems: readonly ProblemAt[];
-  onGo: (pointer: string) => void;
+  onNavigate: (pointer: string) => void;
 }) {
   const [isOpen, { toggle, close }] = useDisclosure(false);
   if (problems.length === 0) return null;
-  const isBad = problems.some((problem) => !problem.warning);
+  const hasErrors = problems.some((problem) => !problem.warning);
   return (
     <Popover opened={isOpen} onChange={close} position="bottom-end" width="min(420px, 95vw)" withinPortal>
       <Popover.Target>
         <Button
           variant="light"
-          color={isBad ? "yellow" : "gray"}
+          color={hasErrors ? "yellow" : "gray"}
           aria-expanded={isOpen}
           data-testid="problems"
           onClick={toggle}
         >
-          {isBad ? text.some(problems.length) : text.notes(problems.length)}
+          {hasErrors ? text.errors(problems.length) : text.warnings(problems.length)}
         </Button>
       </Popover.Target>
       <Popover.Dropdown p={0}>
         <Problems
           title={text.title}
           problems={problems}
-          onGo={(pointer) => {
+          onNavigate={(pointer) => {
             close();
-            onGo(pointer);
+            onNavigate(pointer);
           }}
         />
       </Popover.Dropdown>

@@ -20,9 +20,9 @@ import type { EditSession } from "./session";
 
 const text = editorText.publish;
 
-function documentOf(written: string): JsonObject {
-  const found = parseExact(written);
-  return isObject(found) ? found : {};
+function documentOf(json: string): JsonObject {
+  const parsed = parseExact(json);
+  return isObject(parsed) ? parsed : {};
 }
 
 /** Shows the changes to be published and their effect. */
@@ -31,8 +31,8 @@ export function PublishDialog({
   loaded,
   mine,
   changes,
-  onGo,
-  onTheirs,
+  onNavigate,
+  onUseTheirs,
   onDone,
   onClose,
 }: {
@@ -42,14 +42,14 @@ export function PublishDialog({
   mine: string;
   changes: readonly string[];
   /** Navigates to a validation error. */
-  onGo: (pointer: string) => void;
+  onNavigate: (pointer: string) => void;
   /** Discards the draft in favor of the newer published version. */
-  onTheirs: () => void;
+  onUseTheirs: () => void;
   onDone: (published: PublishResult) => void;
   onClose: () => void;
 }) {
   const client = useQueryClient();
-  const { base: baseVersion } = session.kept();
+  const { base: baseVersion } = session.saved();
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
   const [note, setNote] = useState("");
   const save = useMutation({
@@ -60,7 +60,7 @@ export function PublishDialog({
       if (view.id !== session.id) await deleteDraft(session.id);
       notifications.show({ message: text.done(view.version) });
       // If the start failed, stay open to show the error.
-      if (result.notStarted === undefined) onDone(result);
+      if (result.startError === undefined) onDone(result);
       for (const key of ["workflow", "workflows", "drafts", "sources", "sinks"]) {
         await client.invalidateQueries({ queryKey: [key] });
       }
@@ -72,17 +72,17 @@ export function PublishDialog({
   const close = () => (published ? onDone(published) : onClose());
   const problem = save.error ? asProblem(save.error) : undefined;
   const theirs = loaded && loaded.text !== baseVersion.text ? loaded : undefined;
-  const joined = useMemo(
+  const merged = useMemo(
     () => theirs && mergeDocuments(documentOf(baseVersion.text), documentOf(mine), theirs.document),
     [baseVersion.text, mine, theirs],
   );
   /** Rebases the draft on the newer published version. */
-  const putOn = ({ view, text: present }: LoadedWorkflow) => {
+  const rebase = ({ view, text: latestText }: LoadedWorkflow) => {
     save.reset();
-    session.kept.setState({ base: { version: view.version, text: present } });
+    session.saved.setState({ base: { version: view.version, text: latestText } });
   };
-  const go = (start: boolean) => save.mutate({ name, note, start });
-  const isOn = loaded?.view.active === true;
+  const submit = (start: boolean) => save.mutate({ name, note, start });
+  const isActive = loaded?.view.active === true;
   const hasChanges = changes.length > 0;
   return (
     <Modal
@@ -95,34 +95,34 @@ export function PublishDialog({
       <form
         onSubmit={(event) => {
           event.preventDefault();
-          if (!published) go(!isOn);
+          if (!published) submit(!isActive);
         }}
       >
         <Stack gap="sm">
-          {theirs && joined ? (
+          {theirs && merged ? (
             <Conflict
               pending={save.isPending}
-              onTake={onTheirs}
+              onUseTheirs={onUseTheirs}
               onMerge={() => {
-                session.draft.getState().edit(() => joined.document);
-                putOn(theirs);
+                session.draft.getState().edit(() => merged.document);
+                rebase(theirs);
               }}
-              onKeep={() => {
-                putOn(theirs);
-                go(false);
+              onKeepMine={() => {
+                rebase(theirs);
+                submit(false);
               }}
             >
               <ThreeWayDiff
                 base={baseVersion.text}
                 mine={mine}
                 theirs={theirs.text}
-                clashes={joined.clashes}
+                conflicts={merged.conflicts}
               />
             </Conflict>
           ) : (
             <Changes loaded={loaded} mine={mine} changes={changes} />
           )}
-          <Text size="sm">{isOn ? text.running : text.stopped}</Text>
+          <Text size="sm">{isActive ? text.running : text.stopped}</Text>
           {!loaded && (
             <TextInput
               label={text.name}
@@ -142,12 +142,12 @@ export function PublishDialog({
             value={note}
             onChange={(event) => setNote(event.currentTarget.value)}
           />
-          <Problems title={text.refused} problems={problem?.at ?? []} onGo={onGo} />
-          {problem && !problem.isConflict && problem.at.length === 0 && <ErrorAlert error={problem} />}
-          {published?.notStarted !== undefined && (
+          <Problems title={text.invalid} problems={problem?.errors ?? []} onNavigate={onNavigate} />
+          {problem && !problem.isConflict && problem.errors.length === 0 && <ErrorAlert error={problem} />}
+          {published?.startError !== undefined && (
             <>
               <Text size="sm">{text.notStarted}</Text>
-              <ErrorAlert error={published.notStarted} />
+              <ErrorAlert error={published.startError} />
             </>
           )}
           {!theirs && (
@@ -155,14 +155,14 @@ export function PublishDialog({
               <Button variant="default" onClick={close}>
                 {published ? base.action.close : base.action.cancel}
               </Button>
-              {!isOn && !published && (
-                <Button variant="default" loading={save.isPending} onClick={() => go(false)}>
+              {!isActive && !published && (
+                <Button variant="default" loading={save.isPending} onClick={() => submit(false)}>
                   {text.only}
                 </Button>
               )}
               {!published && (
-                <Button type="submit" loading={save.isPending} disabled={isOn && !hasChanges}>
-                  {isOn ? text.action : text.andStart}
+                <Button type="submit" loading={save.isPending} disabled={isActive && !hasChanges}>
+                  {isActive ? text.action : text.andStart}
                 </Button>
               )}
             </Group>
@@ -183,7 +183,7 @@ function Changes({
   changes: readonly string[];
 }) {
   if (!loaded) return <Text size="sm">{text.first}</Text>;
-  if (changes.length === 0) return <Text size="sm">{text.nothing}</Text>;
+  if (changes.length === 0) return <Text size="sm">{text.noChanges}</Text>;
   return (
     <>
       <List size="sm">

@@ -34,7 +34,7 @@ import { TestMessagePanel } from "./TestMessagePanel";
 import type { EditSession } from "./session";
 import { fieldOf } from "./useFindings";
 import { useTrace } from "./useTrace";
-import { SENDING, type WorkbenchState } from "./useWorkbench";
+import { FOCUS_SEND_BUTTON, type WorkbenchState } from "./useWorkbench";
 import type { DraftView } from "./useGraph";
 
 const NO_FIELDS: ReadonlyMap<string, string> = new Map();
@@ -43,83 +43,84 @@ interface Props {
   readonly session: EditSession;
   readonly loaded: LoadedWorkflow | undefined;
   readonly workbench: WorkbenchState;
-  readonly shown: DraftView;
+  readonly view: DraftView;
   readonly problems: readonly ProblemAt[];
   readonly readOnly: boolean;
 }
 
-const isEnd = (node: GraphNode): node is GraphNode & { type: "source" | "sink" } =>
+const isConnectionNode = (node: GraphNode): node is GraphNode & { type: "source" | "sink" } =>
   node.type === "source" || node.type === "sink";
 
 /** A step's optional outputs that are not connected yet. */
 const unconnectedOutputs = (graph: Graph, node: GraphNode) =>
   optionalOutputs(node).filter(
-    (way) => !graph.edges.some((edge) => edge.source_id === node.id && branchOf(edge) === way),
+    (branch) => !graph.edges.some((edge) => edge.source_id === node.id && branchOf(edge) === branch),
   );
 
 /** The side panel for a step, an edge or the workflow settings. */
 export function SidePanel(props: Props) {
-  const { workbench, shown } = props;
+  const { workbench, view } = props;
   const { search } = workbench;
-  const { graph } = shown;
+  const { graph } = view;
   const index = graph.nodes.findIndex((node) => node.id === search.node);
   const node = graph.nodes[index];
-  const edge = graph.edges.find((each) => each.id === search.edge);
-  if (node) return <NodeSide key={`${node.id} ${workbench.round}`} {...props} node={node} at={index} />;
-  if (edge) return <EdgeSide key={edge.id} {...props} edge={edge} />;
-  return search.settings ? <WorkflowSide key={workbench.round} {...props} /> : null;
+  const edge = graph.edges.find((edge) => edge.id === search.edge);
+  if (node)
+    return <NodeInspector key={`${node.id} ${workbench.resetKey}`} {...props} node={node} index={index} />;
+  if (edge) return <EdgeInspector key={edge.id} {...props} edge={edge} />;
+  return search.settings ? <WorkflowInspector key={workbench.resetKey} {...props} /> : null;
 }
 
 /** Captures the next message entering the live version; `undefined` if none is live. */
-function entering(loaded: LoadedWorkflow | undefined) {
+function liveCaptureOf(loaded: LoadedWorkflow | undefined) {
   if (!loaded?.view.active) return undefined;
   const { nodes, edges } = graphOf(loaded.document);
   const source = nodes.find((node) => node.type === "source");
-  const edge = edges.find((each) => each.source_id === source?.id);
+  const edge = edges.find((edge) => edge.source_id === source?.id);
   return edge && (() => liveSample(loaded.view.id, edge.id));
 }
 
 /** Focuses the requested field, or the first one. */
-function useRequestedFocus({ wanted, setWanted }: WorkbenchState, id: string) {
+function useRequestedFocus({ focusPointer, setFocusPointer }: WorkbenchState, id: string) {
   const containerRef = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (wanted === undefined) return;
-    if (wanted === id) {
+    if (focusPointer === undefined) return;
+    if (focusPointer === id) {
       // For a new source or sink, focus its configuration instead of the selector.
-      const first = ['[id^="/config/"]', "input, select, textarea"].map((each) =>
-        containerRef.current?.querySelector<HTMLElement>(each),
+      const first = ['[id^="/config/"]', "input, select, textarea"].map((item) =>
+        containerRef.current?.querySelector<HTMLElement>(item),
       );
-      first.find((each) => each)?.focus();
-    } else if (wanted.startsWith("/")) focusField(fieldOf(wanted));
+      first.find((item) => item)?.focus();
+    } else if (focusPointer.startsWith("/")) focusField(fieldOf(focusPointer));
     else return;
-    setWanted(undefined);
-  }, [wanted, setWanted, id]);
+    setFocusPointer(undefined);
+  }, [focusPointer, setFocusPointer, id]);
   return containerRef;
 }
 
-function NodeSide({
+function NodeInspector({
   session,
   loaded,
   workbench,
-  shown,
+  view,
   problems,
   readOnly,
   node,
-  at,
-}: Props & { node: GraphNode; at: number }) {
+  index,
+}: Props & { node: GraphNode; index: number }) {
   const { id } = node;
-  const { graph, document } = shown;
+  const { graph, document } = view;
   const { actions } = workbench;
   const containerRef = useRequestedFocus(workbench, id);
   const [sample, setSample] = useSample(session.id);
   const { data: traced, error } = useTrace(document, sample, !readOnly);
-  const pointer = `/nodes/${at}`;
+  const pointer = `/nodes/${index}`;
   const input = traced && stepResultAt(graph, traced.trace, id).input;
   const fields = useMemo(() => (input && fieldsOf(input.payload)) ?? NO_FIELDS, [input]);
-  const [below, setBelow] = useState<HTMLElement | null>(null);
-  const coming = useMemo(
-    () => (fields.size > 0 ? { fields, place: below, setPlace: setBelow } : undefined),
-    [fields, below],
+  const [container, setContainer] = useState<HTMLElement | null>(null);
+  const incoming = useMemo(
+    () => (fields.size > 0 ? { fields, container, setContainer } : undefined),
+    [fields, container],
   );
   return (
     <Inspector
@@ -138,16 +139,16 @@ function NodeSide({
       onClose={workbench.close}
     >
       <Stack gap="md" ref={containerRef}>
-        {isEnd(node) ? (
-          <IncomingMessageContext value={coming}>
+        {isConnectionNode(node) ? (
+          <IncomingMessageContext value={incoming}>
             <ConnectionSettings
               node={node}
-              type={workbench.making[id]}
+              type={workbench.creatingTypes[id]}
               readOnly={readOnly}
-              onMake={(type) => workbench.make(id, type)}
+              onCreate={(type) => workbench.setCreatingType(id, type)}
               onChoose={(ref) => {
-                actions.refer(id, ref);
-                workbench.make(id, undefined);
+                actions.setReference(id, ref);
+                workbench.setCreatingType(id, undefined);
               }}
             />
           </IncomingMessageContext>
@@ -172,21 +173,21 @@ function NodeSide({
                 workbench.editing.onAdd({ from: id, branch }, event.currentTarget.getBoundingClientRect())
               }
             >
-              {text.node.rare[branch]}
+              {text.node.addOutput[branch]}
             </Button>
           ))}
         {node.type === "source" && node.ref_id && (
           <TestMessagePanel
             loaded={loaded}
             source={node.ref_id}
-            isNext={workbench.wanted === SENDING}
+            autoFocus={workbench.focusPointer === FOCUS_SEND_BUTTON}
             sample={sample}
             onSent={(payload) => setSample({ payload, origin: "pinned" })}
           />
         )}
         {!readOnly && (
           <Stack gap="xs" component="section" aria-label={text.preview.title}>
-            <SampleMessage sample={sample} onChange={setSample} onTake={entering(loaded)} />
+            <SampleMessage sample={sample} onChange={setSample} onCapture={liveCaptureOf(loaded)} />
             <Preview id={id} graph={graph} traced={traced} error={error} />
           </Stack>
         )}
@@ -195,8 +196,8 @@ function NodeSide({
   );
 }
 
-function EdgeSide({ workbench, shown, readOnly, edge }: Props & { edge: GraphEdge }) {
-  const guarantee = shown.guarantees.get(edge.id);
+function EdgeInspector({ workbench, view, readOnly, edge }: Props & { edge: GraphEdge }) {
+  const guarantee = view.guarantees.get(edge.id);
   return (
     <Inspector
       title={
@@ -209,12 +210,12 @@ function EdgeSide({ workbench, shown, readOnly, edge }: Props & { edge: GraphEdg
     >
       <Stack gap="sm">
         <Title order={3} fz="sm">
-          {text.edge.promise}: {guarantee?.short}
+          {text.edge.guarantee}: {guarantee?.short}
         </Title>
         <Text size="sm">{guarantee?.long}</Text>
-        {guarantee?.refused !== undefined && (
-          <Alert color="red" title={text.edge.refused}>
-            {guarantee.refused}
+        {guarantee?.error !== undefined && (
+          <Alert color="red" title={text.edge.tooWeak}>
+            {guarantee.error}
           </Alert>
         )}
         {!readOnly && (
@@ -230,10 +231,10 @@ function EdgeSide({ workbench, shown, readOnly, edge }: Props & { edge: GraphEdg
 /** Maximum sinks offered as the dead-letter sink. */
 const SINKS = { page: 1, limit: 200 } as const;
 
-function WorkflowSide({ session, workbench, shown, problems, readOnly }: Props) {
+function WorkflowInspector({ session, workbench, view, problems, readOnly }: Props) {
   const containerRef = useRequestedFocus(workbench, "");
   const { data: sinks } = useQuery(connectionsQuery("sinks", SINKS));
-  const { nodes } = shown.graph;
+  const { nodes } = view.graph;
   const schema = useMemo(() => {
     const isUsed = (id: string) => nodes.some((node) => node.type === "sink" && node.ref_id === id);
     return workflowSchema(sinks?.data.map(({ id }) => id).filter((id) => !isUsed(id)) ?? []);
@@ -255,14 +256,14 @@ function WorkflowSide({ session, workbench, shown, problems, readOnly }: Props) 
             schema={schema}
             label={text.tool.settings}
             pointer=""
-            value={settingsOf(shown.document)}
+            value={settingsOf(view.document)}
             onChange={(next) =>
               edit((document) => withSettings(document, isObject(next) ? next : {}), "settings")
             }
           />
         </FormContext>
         <GovernanceFields
-          document={shown.document}
+          document={view.document}
           problems={problems}
           readOnly={readOnly}
           onChange={(next) => edit((document) => withGovernance(document, next), "settings")}

@@ -12,13 +12,13 @@ import type { Sample } from "./sample";
 export function TestMessagePanel({
   loaded,
   source,
-  isNext,
+  autoFocus,
   sample,
   onSent,
 }: {
   loaded: LoadedWorkflow | undefined;
   source: string;
-  isNext: boolean;
+  autoFocus: boolean;
   /** The preview sample. If the user entered it, it becomes the default test message. */
   sample: Sample;
   onSent: (body: string) => void;
@@ -27,7 +27,15 @@ export function TestMessagePanel({
   const entry = data && entryPoint(data.document);
   if (!entry) return null;
   const isLive = loaded && graphOf(loaded.document).nodes.some((node) => node.ref_id === source);
-  if (!isLive) return <Text size="sm">{editorText.end.notLive}</Text>;
-  const first = sample.origin === "madeUp" ? {} : { first: sample.payload };
-  return <SendTestMessage workflow={loaded.view} entry={entry} isNext={isNext} {...first} onSent={onSent} />;
+  if (!isLive) return <Text size="sm">{editorText.connection.notLive}</Text>;
+  const initialProps = sample.origin === "mock" ? {} : { initialBody: sample.payload };
+  return (
+    <SendTestMessage
+      workflow={loaded.view}
+      entry={entry}
+      autoFocus={autoFocus}
+      {...initialProps}
+      onSent={onSent}
+    />
+  );
 }

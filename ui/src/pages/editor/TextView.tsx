@@ -9,7 +9,7 @@ import { locate, type JsonLocation } from "../../format/jsonLocation";
 import { CodeText } from "../../components/code/CodeText";
 import { editorText } from "../../text/editor";
 
-const text = editorText.asText;
+const text = editorText.jsonView;
 
 /**
  * The draft as JSON. Valid text updates the draft; invalid text shows an error and stays in the editor only.
@@ -23,17 +23,17 @@ export function TextView({
   readOnly: boolean;
   problems: readonly ProblemAt[];
 }) {
-  const [typed, setTyped] = useState(() => printExact(draft.getState().document));
-  const [initial] = useState(typed);
+  const [inputText, setInputText] = useState(() => printExact(draft.getState().document));
+  const [initial] = useState(inputText);
   const [error, setError] = useState<string>();
-  const [marked, setMarked] = useState<JsonLocation>();
+  const [selection, setSelection] = useState<JsonLocation>();
   const write = (next: string) => {
-    setTyped(next);
+    setInputText(next);
     try {
       const document = parseExact(next);
-      const odd = isObject(document) ? invalidEntries(document) : ["/"];
-      setError(odd.length > 0 ? text.strays(odd.join(", ")) : undefined);
-      if (isObject(document) && odd.length === 0) draft.getState().edit(() => document, "text");
+      const invalid = isObject(document) ? invalidEntries(document) : ["/"];
+      setError(invalid.length > 0 ? text.invalidEntries(invalid.join(", ")) : undefined);
+      if (isObject(document) && invalid.length === 0) draft.getState().edit(() => document, "text");
     } catch (thrown) {
       setError(`${text.syntax}: ${thrown instanceof Error ? thrown.message : String(thrown)}`);
     }
@@ -41,12 +41,18 @@ export function TextView({
   return (
     <Stack gap="xs" p="sm" h="100%" style={{ overflowY: "auto" }}>
       {error !== undefined && <Alert color="red" role="alert" p="xs" title={error} />}
-      <CodeText label={text.label} initial={initial} readOnly={readOnly} marked={marked} onChange={write} />
+      <CodeText
+        label={text.label}
+        initial={initial}
+        readOnly={readOnly}
+        selection={selection}
+        onChange={write}
+      />
       <Problems
         title={editorText.problems.title}
         problems={problems}
-        line={(pointer) => locate(typed, pointer)?.line}
-        onGo={(pointer) => setMarked(locate(typed, pointer))}
+        line={(pointer) => locate(inputText, pointer)?.line}
+        onNavigate={(pointer) => setSelection(locate(inputText, pointer))}
       />
     </Stack>
   );

@@ -10,19 +10,19 @@ const text = editorText.tool;
 const TOUCH_TARGET_PX = 44;
 
 /** Toolbar buttons that act on the whole draft. */
-export function EditTools({ workbench, hasPicture }: { workbench: WorkbenchState; hasPicture: boolean }) {
+export function EditTools({ workbench, hasCanvas }: { workbench: WorkbenchState; hasCanvas: boolean }) {
   return [
-    { label: text.undo, icon: IconArrowBackUp, act: workbench.undo },
-    { label: text.redo, icon: IconArrowForwardUp, act: workbench.redo },
-    { label: text.tidy, icon: IconSitemap, act: workbench.actions.tidy },
-    { label: noteText.add, icon: IconNote, act: workbench.notes.add },
-  ].map(({ label, icon: Icon, act }) => (
+    { label: text.undo, icon: IconArrowBackUp, onClick: workbench.undo },
+    { label: text.redo, icon: IconArrowForwardUp, onClick: workbench.redo },
+    { label: text.autoLayout, icon: IconSitemap, onClick: workbench.actions.autoLayout },
+    { label: noteText.add, icon: IconNote, onClick: workbench.notes.add },
+  ].map(({ label, icon: Icon, onClick }) => (
     <Tooltip key={label} label={label}>
       <ActionIcon
         variant="default"
-        size={hasPicture ? "lg" : TOUCH_TARGET_PX}
+        size={hasCanvas ? "lg" : TOUCH_TARGET_PX}
         aria-label={label}
-        onClick={act}
+        onClick={onClick}
       >
         <Icon size={18} aria-hidden />
       </ActionIcon>

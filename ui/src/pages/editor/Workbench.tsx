@@ -9,7 +9,7 @@ import { Canvas } from "../../canvas/Canvas";
 import { NoteList } from "../../canvas/NoteList";
 import { StickyNotes } from "../../canvas/StickyNotes";
 import { differences } from "../../editor/changed";
-import { kindsOf, type PaletteItem } from "../../editor/kinds";
+import { paletteItems, type PaletteItem } from "../../editor/kinds";
 import { NODE_HEIGHT, NODE_WIDTH } from "../../editor/layout";
 import { isObject, parseExact, printExact } from "../../format/exact";
 import { noteText } from "../../text/canvasTools";
@@ -20,12 +20,12 @@ import { GraphList } from "./GraphList";
 import { EditorHeader, NewerVersionNotice } from "./EditorHeader";
 import { MoreMenu } from "./MoreMenu";
 import { Minimap } from "./Minimap";
-import { DRAGGED, Palette } from "./Palette";
-import { ListedNotes, Notes } from "./notes/Notes";
+import { DRAG_TYPE, Palette } from "./Palette";
+import { EditableNoteList, Notes } from "./notes/Notes";
 import { ProblemList } from "./ProblemList";
 import { PublishDialog } from "./PublishDialog";
 import { EDITOR_OVERLAYS, OverlayContext, useOverlayStore } from "./overlays";
-import { endSession, autosave, send, type EditSession } from "./session";
+import { endSession, autosave, flushDraft, type EditSession } from "./session";
 import { SidePanel } from "./SidePanel";
 import { TextView } from "./TextView";
 import { EditTools, MinimapToggle } from "./Tools";
@@ -35,34 +35,34 @@ import { problemsByNode, useFindings } from "./useFindings";
 import { useGraph } from "./useGraph";
 
 /** Debounce delay before comparing the draft with its saved and published versions. */
-const SETTLING_MS = 150;
+const DEBOUNCE_MS = 150;
 
 /** The editor layout: palette, canvas and side panel. */
 export function Workbench({
   session,
   loaded,
   onReload,
-  onNamed,
+  onRenamed,
 }: {
   session: EditSession;
   loaded: LoadedWorkflow | undefined;
   /** Reloads the workflow after the draft was published or discarded. */
   onReload: () => void;
   /** Called when the workflow was published under a different ID. */
-  onNamed: (id: string) => void;
+  onRenamed: (id: string) => void;
 }) {
   const canEdit = useCan()("updateWorkflow");
   const workbench = useWorkbench(session);
-  const shown = useGraph(session.draft);
-  const { document, graph, connectors, guarantees } = shown;
+  const view = useGraph(session.draft);
+  const { document, graph, connectors, guarantees } = view;
   const [isPublishing, setPublishing] = useState(false);
-  const savedState = session.kept();
+  const savedState = session.saved();
   const problems = useFindings(document, canEdit);
-  const kinds = useMemo(() => kindsOf(connectors), [connectors]);
-  const hasRoom = useMediaQuery("(min-width: 62em)", true, { getInitialValueInEffect: false });
+  const items = useMemo(() => paletteItems(connectors), [connectors]);
+  const isWide = useMediaQuery("(min-width: 62em)", true, { getInitialValueInEffect: false });
 
-  const [hasMap, setMap] = useLocalStorage({ key: "hermod-overview", defaultValue: false });
-  const toggleMap = () => setMap(!hasMap);
+  const [showMinimap, setShowMinimap] = useLocalStorage({ key: "hermod-overview", defaultValue: false });
+  const toggleMinimap = () => setShowMinimap(!showMinimap);
 
   useEffect(() => (canEdit ? autosave(session) : undefined), [session, canEdit]);
   useEditorKeys(
@@ -71,39 +71,41 @@ export function Workbench({
       undo: workbench.undo,
       redo: workbench.redo,
       note: workbench.notes.add,
-      save: () => void send(session),
+      save: () => void flushDraft(session),
       publish: () => setPublishing(true),
       close: workbench.close,
-      map: toggleMap,
+      toggleMinimap,
     },
     canEdit,
   );
 
   // The header's draft status may lag behind the canvas, but the document to publish must not.
-  const [settled] = useDebouncedValue(document, SETTLING_MS);
+  const [settled] = useDebouncedValue(document, DEBOUNCE_MS);
   const compared = isPublishing ? document : settled;
   const draftText = useMemo(() => printExact(compared), [compared]);
   const published = useMemo(() => {
-    const found = parseExact(loaded?.text ?? "{}");
-    return isObject(found) ? found : {};
+    const parsed = parseExact(loaded?.text ?? "{}");
+    return isObject(parsed) ? parsed : {};
   }, [loaded?.text]);
   const changes = useMemo(() => differences(published, compared), [published, compared]);
 
   const counts = useMemo(() => problemsByNode(graph, problems), [graph, problems]);
   const overlay = useOverlayStore(useMemo(() => ({ problems: counts, guarantees }), [counts, guarantees]));
-  const edgeTone = useCallback(
-    (edge: string) => (guarantees.get(edge)?.refused === undefined ? undefined : "bad"),
+  const edgeHighlight = useCallback(
+    (edge: string) => (guarantees.get(edge)?.error === undefined ? undefined : "error"),
     [guarantees],
   );
 
   const { actions, search } = workbench;
-  const addKind = useCallbackRef((kind: PaletteItem) => void actions.add(kind, workbench.spotFor(kind)));
+  const addKind = useCallbackRef(
+    (item: PaletteItem) => void actions.add(item, workbench.insertionPointFor(item)),
+  );
   const isText = search.view === "text";
   const notes = document["notes"];
   const buttons = (
     <>
-      {canEdit && <EditTools workbench={workbench} hasPicture />}
-      <MinimapToggle isOn={hasMap} onToggle={toggleMap} />
+      {canEdit && <EditTools workbench={workbench} hasCanvas />}
+      <MinimapToggle isOn={showMinimap} onToggle={toggleMinimap} />
     </>
   );
   return (
@@ -116,7 +118,7 @@ export function Workbench({
           changes={loaded && changes.length > 0 ? changes.length : undefined}
           onChanges={() => setPublishing(true)}
         >
-          {canEdit && <ProblemList problems={problems} onGo={workbench.go} />}
+          {canEdit && <ProblemList problems={problems} onNavigate={workbench.goToProblem} />}
           {loaded && <StartStop workflow={loaded.view} />}
           {canEdit && <Button onClick={() => setPublishing(true)}>{text.publish.action}</Button>}
           <MoreMenu
@@ -131,26 +133,31 @@ export function Workbench({
         {!canEdit && <Alert color="gray" p="xs" radius={0} title={text.readOnly} />}
         {loaded && <NewerVersionNotice session={session} loaded={loaded} />}
         <div className="workbench-body">
-          {canEdit && !isText && <Palette kinds={kinds} onAdd={addKind} />}
-          <main className="workbench-middle" {...dropping(kinds, workbench)}>
+          {canEdit && !isText && <Palette items={items} onAdd={addKind} />}
+          <main className="workbench-middle" {...dropHandlers(items, workbench)}>
             {isText ? (
-              <TextView key={workbench.round} draft={session.draft} readOnly={!canEdit} problems={problems} />
-            ) : hasRoom ? (
+              <TextView
+                key={workbench.resetKey}
+                draft={session.draft}
+                readOnly={!canEdit}
+                problems={problems}
+              />
+            ) : isWide ? (
               <Canvas
                 graph={graph}
                 label={session.id}
                 selection={workbench.selection}
                 onSelect={workbench.select}
                 onOpen={workbench.open}
-                beside={EDITOR_OVERLAYS}
-                edgeTone={edgeTone}
+                overlays={EDITOR_OVERLAYS}
+                edgeHighlight={edgeHighlight}
                 {...(canEdit ? { edit: workbench.editing } : {})}
                 buttons={buttons}
                 handle={workbench.canvas}
               >
-                {hasMap && <Minimap graph={graph} />}
+                {showMinimap && <Minimap graph={graph} />}
                 {canEdit ? (
-                  <Notes of={notes} notes={workbench.notes} />
+                  <Notes value={notes} notes={workbench.notes} />
                 ) : (
                   notes !== undefined && <StickyNotes notes={notes} />
                 )}
@@ -159,7 +166,7 @@ export function Workbench({
               <>
                 {canEdit && (
                   <Group gap="xs" mb="sm">
-                    <EditTools workbench={workbench} hasPicture={false} />
+                    <EditTools workbench={workbench} hasCanvas={false} />
                   </Group>
                 )}
                 <GraphList
@@ -170,20 +177,20 @@ export function Workbench({
                   onAdd={canEdit ? workbench.editing.onAdd : undefined}
                 />
                 {canEdit ? (
-                  <ListedNotes of={notes} notes={workbench.notes} />
+                  <EditableNoteList value={notes} notes={workbench.notes} />
                 ) : (
                   notes !== undefined && <NoteList notes={notes} title={noteText.title} />
                 )}
               </>
             )}
-            {canEdit && <AddStep kinds={kinds} graph={graph} workbench={workbench} />}
+            {canEdit && <AddStep items={items} graph={graph} workbench={workbench} />}
           </main>
           {!isText && (
             <SidePanel
               session={session}
               loaded={loaded}
               workbench={workbench}
-              shown={shown}
+              view={view}
               problems={problems}
               readOnly={!canEdit}
             />
@@ -195,23 +202,23 @@ export function Workbench({
             loaded={loaded}
             mine={draftText}
             changes={changes}
-            onGo={(pointer) => {
+            onNavigate={(pointer) => {
               setPublishing(false);
-              workbench.go(pointer);
+              workbench.goToProblem(pointer);
             }}
-            onTheirs={() => {
+            onUseTheirs={() => {
               endSession(session);
               onReload();
             }}
             onDone={({ loaded: publishedWorkflow }) => {
               setPublishing(false);
               if (publishedWorkflow.view.id !== session.id) {
-                onNamed(publishedWorkflow.view.id);
+                onRenamed(publishedWorkflow.view.id);
                 return;
               }
               // The next thing to do is send a test message, so open the source.
               const source = graph.nodes.find((node) => node.type === "source");
-              if (source) workbench.lead(source.id);
+              if (source) workbench.openTestMessage(source.id);
             }}
             onClose={() => setPublishing(false)}
           />
@@ -222,18 +229,18 @@ export function Workbench({
 }
 
 /** Lets palette items be dropped anywhere on the canvas. */
-function dropping(kinds: readonly PaletteItem[], { actions, canvas }: WorkbenchState) {
+function dropHandlers(items: readonly PaletteItem[], { actions, canvas }: WorkbenchState) {
   return {
     onDragOver: (event: DragEvent) => {
-      if (event.dataTransfer.types.includes(DRAGGED)) event.preventDefault();
+      if (event.dataTransfer.types.includes(DRAG_TYPE)) event.preventDefault();
     },
     onDrop: (event: DragEvent) => {
-      const kind = kinds.find((each) => each.key === event.dataTransfer.getData(DRAGGED));
-      const position = canvas.current?.placeAt(event.clientX, event.clientY);
-      if (!kind || !position) return;
+      const item = items.find((item) => item.key === event.dataTransfer.getData(DRAG_TYPE));
+      const position = canvas.current?.toCanvasPosition(event.clientX, event.clientY);
+      if (!item || !position) return;
       event.preventDefault();
       const { x, y } = position;
-      void actions.add(kind, undefined, { x: x - NODE_WIDTH / 2, y: y - NODE_HEIGHT / 2 });
+      void actions.add(item, undefined, { x: x - NODE_WIDTH / 2, y: y - NODE_HEIGHT / 2 });
     },
   };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { graphOf } from "../../editor/graph";
-import { notesIn, type Note } from "../../editor/note";
+import { parseNotes, type Note } from "../../editor/note";
 import { serializeFragment, parseFragment, pasteInto, sizeOf } from "./clipboard";
 
 const note: Note = { id: "note-1", text: "why", x: 0, y: -60, width: 220, colour: "green" };
@@ -16,14 +16,14 @@ test("pastes nodes with their notes below the existing content", () => {
   expect(sizeOf(part)).toBe("1 step, 1 note");
   const { document: updated, ids } = pasteInto(document, part);
   expect([...ids]).toEqual(["a-2"]);
-  const [, pastedNote] = notesIn(updated["notes"]);
+  const [, pastedNote] = parseNotes(updated["notes"]);
   const y = Number(graphOf(updated).nodes[1]?.["y"]);
   expect(pastedNote).toEqual({ ...note, id: "note-2", y: y - 60 });
 });
 
 test("copies a single note, and rejects content that is not a workflow fragment", () => {
   const part = parseFragment(serializeFragment({ graph: { nodes: [], edges: [] }, notes: [note] }));
-  expect(part && notesIn(pasteInto(document, part).document["notes"])).toHaveLength(2);
+  expect(part && parseNotes(pasteInto(document, part).document["notes"])).toHaveLength(2);
   expect(parseFragment('{"nodes": []}')).toBeUndefined();
   expect(parseFragment("what")).toBeUndefined();
 });

@@ -1,4 +1,4 @@
-import { notesIn, type Note } from "../../editor/note";
+import { parseNotes, type Note } from "../../editor/note";
 import { addNotes, moveAlong } from "../../editor/notes";
 import { positionedGraphOf, withGraph } from "../../editor/draft";
 import { moveBelow, withPositions } from "../../editor/layout";
@@ -14,7 +14,7 @@ export interface WorkflowFragment {
 
 /** Describes a fragment's size. */
 export function sizeOf({ graph, notes }: WorkflowFragment): string {
-  return editorText.part(graph.nodes.length, notes.length);
+  return editorText.fragmentSize(graph.nodes.length, notes.length);
 }
 
 /** Serializes a fragment as shareable JSON. */
@@ -25,14 +25,14 @@ export function serializeFragment({ graph: { nodes, edges }, notes }: WorkflowFr
 /** Pastes a fragment below the existing content. Also returns the new step IDs. */
 export function pasteInto(document: JsonObject, { graph, notes }: WorkflowFragment) {
   const before = positionedGraphOf(document);
-  const lower = moveBelow(graph, before);
-  const updated = paste(before, lower);
-  const moved = moveAlong(notes, withPositions(graph), lower);
+  const shifted = moveBelow(graph, before);
+  const updated = paste(before, shifted);
+  const moved = moveAlong(notes, withPositions(graph), shifted);
   // A note pasted on its own is placed next to the original.
-  const beside =
+  const placedNotes =
     graph.nodes.length > 0 ? moved : notes.map((note) => ({ ...note, x: note.x + 32, y: note.y + 32 }));
   return {
-    document: addNotes(withGraph(document, withPositions(updated.graph)), beside).document,
+    document: addNotes(withGraph(document, withPositions(updated.graph)), placedNotes).document,
     ids: updated.ids,
   };
 }
@@ -44,8 +44,8 @@ export function parseFragment(text: string): WorkflowFragment | undefined {
     if (!isObject(value)) return undefined;
     const inner = value["workflow"];
     const document = isObject(inner) ? inner : value;
-    const part = { graph: graphOf(document), notes: notesIn(document["notes"]) };
-    return part.graph.nodes.length + part.notes.length === 0 ? undefined : part;
+    const fragment = { graph: graphOf(document), notes: parseNotes(document["notes"]) };
+    return fragment.graph.nodes.length + fragment.notes.length === 0 ? undefined : fragment;
   } catch {
     return undefined;
   }

@@ -11,9 +11,9 @@ export interface OverlayState {
   readonly guarantees: ReadonlyMap<string, Guarantee>;
 }
 
-const NOTHING: OverlayState = { problems: new Map(), guarantees: new Map() };
+const EMPTY: OverlayState = { problems: new Map(), guarantees: new Map() };
 
-export const OverlayContext = createContext<StoreApi<OverlayState>>(createStore(() => NOTHING));
+export const OverlayContext = createContext<StoreApi<OverlayState>>(createStore(() => EMPTY));
 
 /** Mirrors the overlays in a store, so that a node re-renders only when its own overlay changes. */
 export function useOverlayStore(overlay: OverlayState): StoreApi<OverlayState> {
@@ -40,16 +40,16 @@ function Problems({ id }: { id: string }) {
   );
 }
 
-function Promised({ id }: { id: string }) {
+function GuaranteeLabel({ id }: { id: string }) {
   const store = useContext(OverlayContext);
   const short = useStore(store, ({ guarantees }) => guarantees.get(id)?.short);
-  const refused = useStore(store, ({ guarantees }) => guarantees.get(id)?.refused);
+  const error = useStore(store, ({ guarantees }) => guarantees.get(id)?.error);
   return (
-    <span title={refused} data-refused={refused}>
-      {refused !== undefined && "✕ "}
+    <span title={error} data-refused={error}>
+      {error !== undefined && "✕ "}
       {short}
     </span>
   );
 }
 
-export const EDITOR_OVERLAYS: CanvasOverlays = { Badge: Problems, Wire: Promised };
+export const EDITOR_OVERLAYS: CanvasOverlays = { Badge: Problems, EdgeLabel: GuaranteeLabel };

@@ -4,7 +4,7 @@ import { withMember } from "../../forms/schema";
 import { printExact, type JsonObject } from "../../format/exact";
 import { idOf } from "../../format/id";
 import { renameConnections } from "./renameConnections";
-import { send, type EditSession } from "./session";
+import { flushDraft, type EditSession } from "./session";
 
 export interface PublishOptions {
   /** The name of a workflow that has never been published. Its ID is derived from it. */
@@ -16,14 +16,14 @@ export interface PublishOptions {
 /** The result. Publishing and starting succeed or fail independently. */
 export interface PublishResult {
   readonly loaded: LoadedWorkflow;
-  readonly notStarted: unknown;
+  readonly startError: unknown;
 }
 
 /** The ID of a new workflow. A name without ASCII letters keeps the draft's ID. */
 export const newIdOf = (session: EditSession, name: string) => idOf(name) || session.id;
 
 /** Sets the document's ID, and its name if that differs from the ID. */
-function named(document: JsonObject, id: string, name: string): JsonObject {
+function withIdAndName(document: JsonObject, id: string, name: string): JsonObject {
   const withId = withMember(document, "id", id);
   return withMember(withId, "name", name === id || name === "" ? undefined : name);
 }
@@ -37,7 +37,7 @@ async function create(
   const [draft, id] = [session.id, newIdOf(session, name)];
   try {
     await renameConnections(document, draft, draft, id);
-    return await createWorkflow(printExact(named(document, id, name.trim())), note);
+    return await createWorkflow(printExact(withIdAndName(document, id, name.trim())), note);
   } catch (error) {
     // The next attempt may use a different name.
     await renameConnections(document, draft, id, draft);
@@ -51,34 +51,34 @@ async function create(
  */
 export async function publish(
   session: EditSession,
-  present: LoadedWorkflow | undefined,
+  current: LoadedWorkflow | undefined,
   { name, note, start }: PublishOptions,
 ): Promise<PublishResult> {
   // Save the draft first, in case publishing fails.
-  await send(session);
-  const { base } = session.kept.getState();
+  await flushDraft(session);
+  const { base } = session.saved.getState();
   const { document } = session.draft.getState();
   let loaded: LoadedWorkflow;
-  if (!present) loaded = await create(session, document, { name, note });
-  else if (present.text !== base.text) throw new Problem(412, {});
+  if (!current) loaded = await create(session, document, { name, note });
+  else if (current.text !== base.text) throw new Problem(412, {});
   else {
     const draftText = printExact(document);
     loaded = await saveEdit({
-      id: present.view.id,
+      id: current.view.id,
       base: base.text,
       text: draftText,
-      etag: present.etag,
+      etag: current.etag,
       message: note,
     });
   }
   const { view, text } = loaded;
-  session.draft.getState().settle(loaded.document);
-  session.kept.setState({ base: { version: view.version, text }, text, atMs: undefined, failed: undefined });
-  if (!start || view.active) return { loaded, notStarted: undefined };
+  session.draft.getState().replace(loaded.document);
+  session.saved.setState({ base: { version: view.version, text }, text, atMs: undefined, error: undefined });
+  if (!start || view.active) return { loaded, startError: undefined };
   try {
     await startWorkflow(view.id);
-    return { loaded, notStarted: undefined };
+    return { loaded, startError: undefined };
   } catch (error) {
-    return { loaded, notStarted: error };
+    return { loaded, startError: error };
   }
 }

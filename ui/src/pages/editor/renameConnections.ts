@@ -1,4 +1,4 @@
-import { readConnection, updateConnection, usersOf, type Side } from "../../api/connections";
+import { readConnection, updateConnection, workflowsUsing, type Side } from "../../api/connections";
 import { asProblem } from "../../api/problem";
 import { renamedConfig } from "../../editor/defaults";
 import { graphOf } from "../../editor/graph";
@@ -22,7 +22,7 @@ export async function renameConnections(document: JsonObject, draft: string, fro
     const { type: kind, config } = saved?.document ?? {};
     if (!saved || typeof kind !== "string" || !isObject(config)) continue;
     const renamed = renamedConfig(kind, config, from, to);
-    if (!renamed || (await usersOf(side, id)).length > 0) continue;
+    if (!renamed || (await workflowsUsing(side, id)).length > 0) continue;
     await updateConnection(side, id, { ...saved.document, config: renamed }, saved.etag);
   }
 }

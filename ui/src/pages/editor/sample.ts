@@ -1,7 +1,7 @@
 import { create } from "zustand";
 
 /** A sample's origin. Mock data must never be mistaken for a real message (D5). */
-export type Origin = "madeUp" | "pinned" | "live";
+export type Origin = "mock" | "pinned" | "live";
 
 /** The message used for previews. */
 export interface Sample {
@@ -9,18 +9,19 @@ export interface Sample {
   readonly origin: Origin;
 }
 
-const MADE_UP: Sample = {
+const MOCK_SAMPLE: Sample = {
   payload: '{"id": 1, "item": "book", "amount": 12.50, "customer": {"name": "Ann", "city": "Oslo"}}',
-  origin: "madeUp",
+  origin: "mock",
 };
 
 const useStore = create<{ readonly samples: Readonly<Record<string, Sample>> }>(() => ({ samples: {} }));
 
 /** A workflow's sample message. It is kept in memory only. */
 export function useSample(workflow: string): [Sample, (next: Sample | undefined) => void] {
-  const sample = useStore(({ samples }) => samples[workflow]) ?? MADE_UP;
+  const sample = useStore(({ samples }) => samples[workflow]) ?? MOCK_SAMPLE;
   return [
     sample,
-    (next) => useStore.setState(({ samples }) => ({ samples: { ...samples, [workflow]: next ?? MADE_UP } })),
+    (next) =>
+      useStore.setState(({ samples }) => ({ samples: { ...samples, [workflow]: next ?? MOCK_SAMPLE } })),
   ];
 }

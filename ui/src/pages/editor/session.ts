@@ -1,7 +1,7 @@
 import { create } from "zustand";
 import { deleteDraft, saveDraft, readDraft, writeDraft, type StoredDraft } from "../../api/drafts";
 import { asProblem, type Problem } from "../../api/problem";
-import { draftOf, type DraftStore } from "../../editor/draft";
+import { createDraftStore, type DraftStore } from "../../editor/draft";
 import { printExact, type JsonObject } from "../../format/exact";
 
 /** The version that a draft is based on. */
@@ -18,92 +18,97 @@ export interface SavedState {
   readonly text: string;
   readonly atMs: number | undefined;
   /** Why the last save failed. */
-  readonly failed: Problem | undefined;
+  readonly error: Problem | undefined;
 }
 
 /** A user's editing session for one workflow. It survives navigation and login expiry. */
 export interface EditSession {
   readonly id: string;
   readonly draft: DraftStore;
-  readonly kept: ReturnType<typeof keptOf>;
+  readonly saved: ReturnType<typeof createSavedStore>;
   /** The browser storage key for changes not yet saved to the server. */
-  readonly copy: string;
+  readonly storageKey: string;
 }
 
-const keptOf = (state: SavedState) => create<SavedState>(() => state);
+const createSavedStore = (state: SavedState) => create<SavedState>(() => state);
 
 const sessions = new Map<string, EditSession>();
 
-const copyName = (user: string, id: string) => `hermod-draft/${user}/${id}`;
+const storageKeyOf = (user: string, id: string) => `hermod-draft/${user}/${id}`;
 
 /** The changes that were unsaved when the browser was closed. */
 export function localBackupOf(user: string, id: string): StoredDraft | undefined {
-  const text = localStorage.getItem(copyName(user, id));
+  const text = localStorage.getItem(storageKeyOf(user, id));
   return text === null ? undefined : readDraft(text);
 }
 
 /** The active editing session, if any. */
-export const activeSession = (user: string, id: string) => sessions.get(copyName(user, id));
+export const activeSession = (user: string, id: string) => sessions.get(storageKeyOf(user, id));
 
 /** Starts an editing session. */
 export function startSession(
   user: string,
   id: string,
   document: JsonObject,
-  savedState: Omit<SavedState, "failed">,
+  savedState: Omit<SavedState, "error">,
 ): EditSession {
-  const copy = copyName(user, id);
-  const session = { id, copy, draft: draftOf(document), kept: keptOf({ ...savedState, failed: undefined }) };
-  sessions.set(copy, session);
+  const storageKey = storageKeyOf(user, id);
+  const session = {
+    id,
+    storageKey,
+    draft: createDraftStore(document),
+    saved: createSavedStore({ ...savedState, error: undefined }),
+  };
+  sessions.set(storageKey, session);
   return session;
 }
 
 /** Ends the session after publishing or discarding. */
-export function endSession({ copy }: EditSession): void {
-  sessions.delete(copy);
-  localStorage.removeItem(copy);
+export function endSession({ storageKey }: EditSession): void {
+  sessions.delete(storageKey);
+  localStorage.removeItem(storageKey);
 }
 
 /** Autosave debounce delay, and retry delay after a failure. */
-const PAUSE_MS = 800;
+const DEBOUNCE_MS = 800;
 const RETRY_MS = 3_000;
 
 /** Saves the draft if it has changed. Unsaved changes stay in browser storage. */
-export async function send({ id, draft, kept, copy }: EditSession): Promise<void> {
+export async function flushDraft({ id, draft, saved, storageKey }: EditSession): Promise<void> {
   const { document } = draft.getState();
-  const { base, text: savedText } = kept.getState();
+  const { base, text: savedText } = saved.getState();
   const text = printExact(document);
   if (text === savedText) return;
-  localStorage.setItem(copy, writeDraft({ base: base.version, document, changedMs: Date.now() }));
+  localStorage.setItem(storageKey, writeDraft({ base: base.version, document, changedMs: Date.now() }));
   try {
     if (text === base.text) await deleteDraft(id);
     else await saveDraft(id, base.version, document);
-    localStorage.removeItem(copy);
-    kept.setState({ text, atMs: Date.now(), failed: undefined });
+    localStorage.removeItem(storageKey);
+    saved.setState({ text, atMs: Date.now(), error: undefined });
   } catch (error) {
-    kept.setState({ failed: asProblem(error) });
+    saved.setState({ error: asProblem(error) });
   }
 }
 
 /** Autosaves a draft. The returned function stops autosaving and saves the last change. */
 export function autosave(session: EditSession): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const later = (ms: number) => {
+  const schedule = (ms: number) => {
     clearTimeout(timer);
     timer = setTimeout(() => {
-      void send(session).then(() => {
-        if (session.kept.getState().failed) later(RETRY_MS);
+      void flushDraft(session).then(() => {
+        if (session.saved.getState().error) schedule(RETRY_MS);
       });
     }, ms);
   };
-  const now = () => void send(session);
-  const stop = session.draft.subscribe(() => later(PAUSE_MS));
-  if (session.kept.getState().failed) later(0);
-  window.addEventListener("pagehide", now);
+  const flush = () => void flushDraft(session);
+  const stop = session.draft.subscribe(() => schedule(DEBOUNCE_MS));
+  if (session.saved.getState().error) schedule(0);
+  window.addEventListener("pagehide", flush);
   return () => {
     clearTimeout(timer);
     stop();
-    window.removeEventListener("pagehide", now);
-    if (sessions.get(session.copy) === session) now();
+    window.removeEventListener("pagehide", flush);
+    if (sessions.get(session.storageKey) === session) flush();
   };
 }

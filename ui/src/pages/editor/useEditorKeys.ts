@@ -5,7 +5,7 @@ export interface EditorKeys {
   readonly add: () => void;
   readonly connect: () => void;
   readonly note: () => void;
-  readonly map: () => void;
+  readonly toggleMinimap: () => void;
   readonly remove: () => void;
   readonly undo: () => void;
   readonly redo: () => void;
@@ -19,13 +19,13 @@ export interface EditorKeys {
 }
 
 /** Whether focus is in an input or dialog, which handles its own keys. */
-function isElsewhere(target: EventTarget | null): boolean {
+function isInInputOrDialog(target: EventTarget | null): boolean {
   if (!(target instanceof Element)) return false;
   return target.closest("input, textarea, select, [contenteditable=true], [role=dialog], .picker") !== null;
 }
 
 /** Whether focus is on the canvas or the page itself. Clicking empty canvas focuses the page. */
-const isInPicture = (target: EventTarget | null) =>
+const isOnCanvas = (target: EventTarget | null) =>
   target === document.body ||
   (target instanceof Element && (target.closest(".canvas") ?? target.querySelector(".canvas")) !== null);
 
@@ -37,65 +37,65 @@ export function useEditorKeys(keys: EditorKeys, canEdit: boolean): void {
   useWindowEvent("keydown", (event) => {
     const mod = event.ctrlKey || event.metaKey;
     const key = event.key.toLowerCase();
-    const act = (run: () => void) => {
+    const handle = (run: () => void) => {
       event.preventDefault();
       run();
     };
     // These two also work while typing.
     if (mod && key === "s") {
-      act(keys.save);
+      handle(keys.save);
       return;
     }
     if (mod && key === "enter" && canEdit) {
-      act(keys.publish);
+      handle(keys.publish);
       return;
     }
-    if (isElsewhere(event.target)) return;
+    if (isInInputOrDialog(event.target)) return;
     if (key === "escape") {
-      act(keys.close);
+      handle(keys.close);
       return;
     }
-    if (key === "m" && !mod && !event.altKey && isInPicture(event.target)) {
-      act(keys.map);
+    if (key === "m" && !mod && !event.altKey && isOnCanvas(event.target)) {
+      handle(keys.toggleMinimap);
       return;
     }
     if (!canEdit) return;
     if (mod && key === "z") {
-      act(event.shiftKey ? keys.redo : keys.undo);
+      handle(event.shiftKey ? keys.redo : keys.undo);
       return;
     }
     if (mod && key === "y") {
-      act(keys.redo);
+      handle(keys.redo);
       return;
     }
-    if (!isInPicture(event.target)) return;
+    if (!isOnCanvas(event.target)) return;
     if (mod && key === "a") {
-      act(keys.selectAll);
+      handle(keys.selectAll);
       return;
     }
     if (mod || event.altKey) return;
-    if (key === "+") act(keys.add);
-    else if (key === "c") act(keys.connect);
-    else if (key === "n") act(keys.note);
-    else if (key === "delete" || key === "backspace") act(keys.remove);
+    if (key === "+") handle(keys.add);
+    else if (key === "c") handle(keys.connect);
+    else if (key === "n") handle(keys.note);
+    else if (key === "delete" || key === "backspace") handle(keys.remove);
   });
 
-  const written = (event: ClipboardEvent, text: string | undefined) => {
+  const writeClipboard = (event: ClipboardEvent, text: string | undefined) => {
     if (text === undefined) return;
     event.clipboardData?.setData("text/plain", text);
     event.preventDefault();
   };
   useWindowEvent("copy", (event) => {
     // Let the browser copy selected text.
-    if (isElsewhere(event.target) || document.getSelection()?.toString()) return;
-    written(event, keys.copy());
+    if (isInInputOrDialog(event.target) || document.getSelection()?.toString()) return;
+    writeClipboard(event, keys.copy());
   });
   useWindowEvent("cut", (event) => {
-    if (canEdit && !isElsewhere(event.target)) written(event, keys.cut());
+    if (canEdit && !isInInputOrDialog(event.target)) writeClipboard(event, keys.cut());
   });
   useWindowEvent("paste", (event) => {
     const text = event.clipboardData?.getData("text/plain");
-    if (!canEdit || isElsewhere(event.target) || !text) return;
+    if (!canEdit || isInInputOrDialog(event.target) || !text) return;
     event.preventDefault();
     keys.paste(text);
   });

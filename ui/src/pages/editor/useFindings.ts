@@ -8,11 +8,11 @@ import { printExact, type JsonObject } from "../../format/exact";
 import { pointerSegments } from "../../format/jsonLocation";
 
 /** Debounce delay before validating the draft. */
-const PAUSE_MS = 400;
+const DEBOUNCE_MS = 400;
 
 /** A draft's validation errors by pointer. The server validates it, as it does on publish. */
 export function useFindings(document: JsonObject, enabled: boolean): readonly ProblemAt[] {
-  const [settled] = useDebouncedValue(document, PAUSE_MS);
+  const [settled] = useDebouncedValue(document, DEBOUNCE_MS);
   // Query keys are serialized on every render, which is much cheaper for a string than for a document.
   const bundle = useMemo(() => printExact({ workflow: settled }), [settled]);
   const { data } = useQuery({
@@ -20,7 +20,7 @@ export function useFindings(document: JsonObject, enabled: boolean): readonly Pr
     queryFn: () => validateBundle(bundle),
     enabled,
     placeholderData: keepPreviousData,
-    select: ofDraft,
+    select: relativeToDraft,
     retry: false,
     gcTime: 0,
     staleTime: Infinity,
@@ -29,7 +29,7 @@ export function useFindings(document: JsonObject, enabled: boolean): readonly Pr
 }
 
 /** Makes error pointers relative to the draft instead of the bundle. */
-const ofDraft = ({ problems }: { problems: readonly ProblemAt[] }): readonly ProblemAt[] =>
+const relativeToDraft = ({ problems }: { problems: readonly ProblemAt[] }): readonly ProblemAt[] =>
   problems.map((problem) => ({ ...problem, pointer: problem.pointer.replace(/^\/workflow(?=\/|$)/, "") }));
 
 const NONE: readonly ProblemAt[] = [];

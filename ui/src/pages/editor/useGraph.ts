@@ -22,8 +22,8 @@ export function useGraph(draft: DraftStore): DraftView {
   const document = useStore(draft, (state) => state.document);
   const graph = positionedGraphOf(document);
   const { data: connectors = NONE } = useQuery(connectorsQuery);
-  const ends = useConnections(graph);
-  const guaranteeInput = useMemo(() => {
+  const connections = useConnections(graph);
+  const edgeGuarantees = useMemo(() => {
     const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
     const require = document["require"];
     return guarantees({
@@ -34,12 +34,14 @@ export function useGraph(draft: DraftStore): DraftView {
         ? { repeats: optionalText(require["repeats"]), confirms: optionalText(require["confirms"]) }
         : undefined,
       connectorOf: (id) => {
-        const type = scalar(ends.get(id)?.["type"]);
-        return connectors.find((each) => each.type === type && each.direction === types.get(id));
+        const type = scalar(connections.get(id)?.["type"]);
+        return connectors.find(
+          (connector) => connector.type === type && connector.direction === types.get(id),
+        );
       },
     });
-  }, [document, graph, ends, connectors]);
-  return { document, graph, connectors, guarantees: guaranteeInput };
+  }, [document, graph, connections, connectors]);
+  return { document, graph, connectors, guarantees: edgeGuarantees };
 }
 
 const NONE: readonly Connector[] = [];

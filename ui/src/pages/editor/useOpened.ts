@@ -26,24 +26,28 @@ export function useOpened(id: string): OpenedWorkflow {
   const loaded = isNew ? undefined : workflow.data;
   const draft = useQuery({ ...draftQuery(id), enabled: can && !session });
 
-  const [copy] = useState(() => localBackupOf(username, id));
-  const latestDraft = copy && copy.changedMs > (draft.data?.changedMs ?? 0) ? copy : draft.data;
-  const present = loaded?.view.version;
-  const base = latestDraft ? latestDraft.base : present;
+  const [localBackup] = useState(() => localBackupOf(username, id));
+  const latestDraft =
+    localBackup && localBackup.changedMs > (draft.data?.changedMs ?? 0) ? localBackup : draft.data;
+  const latestVersion = loaded?.view.version;
+  const base = latestDraft ? latestDraft.base : latestVersion;
   // A draft is compared with its base version, which may no longer be the latest.
   const older = useQuery({
     ...versionQuery(id, base ?? 0),
-    enabled: !session && base !== undefined && base !== present,
+    enabled: !session && base !== undefined && base !== latestVersion,
   });
-  const isReady = (isNew || loaded) && (!can || draft.isFetched) && (base === present || older.isFetched);
+  const isReady =
+    (isNew || loaded) && (!can || draft.isFetched) && (base === latestVersion || older.isFetched);
   if (!session && isReady && !draft.error && !older.error) {
     const text =
-      base === undefined ? printExact(empty(id)) : ((base === present ? loaded?.text : older.data) ?? "");
+      base === undefined
+        ? printExact(empty(id))
+        : ((base === latestVersion ? loaded?.text : older.data) ?? "");
     const document = latestDraft?.document ?? loaded?.document ?? empty(id);
     setSession(
       startSession(username, id, document, {
         base: { version: base, text },
-        text: latestDraft && latestDraft !== copy ? printExact(latestDraft.document) : text,
+        text: latestDraft && latestDraft !== localBackup ? printExact(latestDraft.document) : text,
         atMs: latestDraft?.changedMs,
       }),
     );

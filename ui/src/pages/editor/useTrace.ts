@@ -6,44 +6,48 @@ import { withoutInvalidNodes, type Trace } from "../../editor/trace";
 import { printExact, type JsonObject } from "../../format/exact";
 import type { Sample } from "./sample";
 
-export interface Traced {
+export interface TraceResult {
   readonly trace: Trace;
   /** Why some steps could not be traced. */
   readonly problems: readonly ProblemAt[];
 }
 
 /** Debounce delay before tracing again. */
-const PAUSE_MS = 120;
+const DEBOUNCE_MS = 120;
 
-const follow = (document: JsonObject, payload: string, signal: AbortSignal) => {
+const requestTrace = (document: JsonObject, payload: string, signal: AbortSignal) => {
   const { nodes = [], edges = [] } = document;
   const body = printExact({ workflow: { nodes, edges }, message: { payload } });
   return data(api.POST("/api/workflows/trace", { params: csrfHeader, ...rawBody(body), signal }));
 };
 
-async function traced(document: JsonObject, payload: string, signal: AbortSignal): Promise<Traced> {
+async function traceValidSteps(
+  document: JsonObject,
+  payload: string,
+  signal: AbortSignal,
+): Promise<TraceResult> {
   const problems: ProblemAt[] = [];
   // One step's error can mask the next step's.
   for (let rest = document; ;) {
     try {
-      return { trace: await follow(rest, payload, signal), problems };
+      return { trace: await requestTrace(rest, payload, signal), problems };
     } catch (error) {
-      const { at } = asProblem(error);
-      const less = error instanceof Problem ? withoutInvalidNodes(rest, at) : undefined;
-      if (!less) throw error;
-      problems.push(...at);
-      rest = less;
+      const { errors } = asProblem(error);
+      const reduced = error instanceof Problem ? withoutInvalidNodes(rest, errors) : undefined;
+      if (!reduced) throw error;
+      problems.push(...errors);
+      rest = reduced;
     }
   }
 }
 
 /** Traces the sample through the current draft shortly after each change. */
 export function useTrace(document: JsonObject, sample: Sample, enabled: boolean) {
-  const [settled] = useDebouncedValue(document, PAUSE_MS);
-  const [payload] = useDebouncedValue(sample.payload, PAUSE_MS);
+  const [settled] = useDebouncedValue(document, DEBOUNCE_MS);
+  const [payload] = useDebouncedValue(sample.payload, DEBOUNCE_MS);
   return useQuery({
     queryKey: ["trace", settled["nodes"], settled["edges"], payload],
-    queryFn: ({ signal }) => traced(settled, payload, signal),
+    queryFn: ({ signal }) => traceValidSteps(settled, payload, signal),
     enabled,
     placeholderData: keepPreviousData,
     retry: false,

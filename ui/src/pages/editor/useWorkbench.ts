@@ -18,8 +18,8 @@ import {
   type Graph,
 } from "../../editor/graph";
 import type { PaletteItem } from "../../editor/kinds";
-import { notesIn } from "../../editor/note";
-import { notesAt, removeNotes } from "../../editor/notes";
+import { parseNotes } from "../../editor/note";
+import { notesNear, removeNotes } from "../../editor/notes";
 import { move } from "../../editor/layout";
 import { pointerSegments } from "../../format/jsonLocation";
 import { editorText as text } from "../../text/editor";
@@ -27,41 +27,41 @@ import { serializeFragment, parseFragment, pasteInto, sizeOf } from "./clipboard
 import { useNotes } from "./notes/useNotes";
 import type { EditorSearch } from "./search";
 import type { EditSession } from "./session";
-import { single, useActions } from "./useActions";
+import { singleSelected, useActions } from "./useActions";
 
 /** The state of the open step picker. */
 export interface PickerState {
-  readonly spot: InsertionPoint | undefined;
+  readonly insertionPoint: InsertionPoint | undefined;
   /** The screen position to anchor to. */
-  readonly at: DOMRect;
+  readonly anchor: DOMRect;
   /** Only existing steps are offered, as the target of an edge. */
-  readonly isWire: boolean;
+  readonly isConnecting: boolean;
 }
 
 /** A focus target that means the test message button instead of a field. */
-export const SENDING = "send";
+export const FOCUS_SEND_BUTTON = "send";
 
 const ids = (all: readonly { readonly id: string }[]) => new Set(all.map(({ id }) => id));
 
 /** Where a new edge starts: the node's first unconnected branch, or else its first branch. */
-function endOf(graph: Graph, id: string): EdgeStart | undefined {
-  const node = graph.nodes.find((each) => each.id === id);
+function edgeStartOf(graph: Graph, id: string): EdgeStart | undefined {
+  const node = graph.nodes.find((node) => node.id === id);
   if (!node || node.type === "sink") return undefined;
   return { from: id, branch: [...openBranches(graph, id), ...branches(node)][0] };
 }
 
 /** The screen position of a node or edge, clamped to the canvas bounds. */
-function placeOnScreen(picked: GraphElement | undefined): DOMRect {
-  const [kind, id] = picked && "edge" in picked ? ["edge", picked.edge] : ["node", picked?.node ?? ""];
-  const found = document.querySelector(`.react-flow__${kind}[data-id="${CSS.escape(id)}"]`);
-  const picture = (document.querySelector(".canvas") ?? document.body).getBoundingClientRect();
-  if (!found) return picture;
-  const { x, y, width, height } = found.getBoundingClientRect();
+function screenRectOf(element: GraphElement | undefined): DOMRect {
+  const [item, id] = element && "edge" in element ? ["edge", element.edge] : ["node", element?.node ?? ""];
+  const domElement = document.querySelector(`.react-flow__${item}[data-id="${CSS.escape(id)}"]`);
+  const canvasRect = (document.querySelector(".canvas") ?? document.body).getBoundingClientRect();
+  if (!domElement) return canvasRect;
+  const { x, y, width, height } = domElement.getBoundingClientRect();
   const inView = (start: number, length: number, from: number, to: number) =>
     Math.max(from, Math.min(start, to - length));
   return new DOMRect(
-    inView(x, width, picture.left, picture.right),
-    inView(y, height, picture.top, picture.bottom),
+    inView(x, width, canvasRect.left, canvasRect.right),
+    inView(y, height, canvasRect.top, canvasRect.bottom),
     width,
     height,
   );
@@ -83,88 +83,90 @@ export function useWorkbench(session: EditSession) {
   /** The pointer of the field to focus. A node's pointer means its first field. */
   const [focusPointer, setFocusPointer] = useState<string>();
   /** Incremented when a form's value changes externally. */
-  const [round, setRound] = useState(0);
+  const [resetKey, setResetKey] = useState(0);
 
   const show = (next: EditorSearch) =>
     void navigate({ to: "/workflows/$id/edit", params: { id }, search: next, replace: true });
-  const open = (picked: GraphElement) => {
+  const open = (element: GraphElement) => {
     setFocusPointer(undefined);
-    show(picked);
+    show(element);
   };
   const close = () => {
-    const element = single(selection);
+    const element = singleSelected(selection);
     setPicker(undefined);
     show({});
-    if (element) requestAnimationFrame(() => canvas.current?.go(element));
+    if (element) requestAnimationFrame(() => canvas.current?.goTo(element));
   };
-  const now = () => graphOf(draft.getState().document);
+  const currentGraph = () => graphOf(draft.getState().document);
 
   const actions = useActions(id, draft, {
-    onAdded: (node, needs) => {
+    onAdded: (node, pendingConnector) => {
       setPicker(undefined);
       setSelection({ nodes: new Set([node]), edges: new Set() });
-      setCreatingTypes((before) => ({ ...before, [node]: needs?.type }));
+      setCreatingTypes((before) => ({ ...before, [node]: pendingConnector?.type }));
       open({ node });
-      const type = now().nodes.find((each) => each.id === node)?.type;
-      const isPlain = type === "source" || type === "sink";
-      const needsWords = needs !== undefined || !isPlain;
-      if (needsWords) setFocusPointer(node);
+      const type = currentGraph().nodes.find((candidate) => candidate.id === node)?.type;
+      const isConnection = type === "source" || type === "sink";
+      const needsInput = pendingConnector !== undefined || !isConnection;
+      if (needsInput) setFocusPointer(node);
       requestAnimationFrame(() => {
-        if (needsWords) canvas.current?.reveal(node);
-        else canvas.current?.go({ node });
+        if (needsInput) canvas.current?.reveal(node);
+        else canvas.current?.goTo({ node });
       });
     },
   });
 
   const select = (next: Selection) => {
     setSelection(next);
-    const one = single(next);
+    const element = singleSelected(next);
     // The open panel follows the selection, so that arrow keys step through each node's settings.
-    if (one && (search.node ?? search.edge) !== undefined) open(one);
+    if (element && (search.node ?? search.edge) !== undefined) open(element);
   };
 
-  const openPicker = (isWire: boolean) => {
-    const element = single(selection);
-    const insertionPoint = element && ("edge" in element ? element : endOf(now(), element.node));
+  const openPicker = (isConnecting: boolean) => {
+    const element = singleSelected(selection);
+    const insertionPoint =
+      element && ("edge" in element ? element : edgeStartOf(currentGraph(), element.node));
     // A sink has no outputs, and an edge must start at a node.
-    if ((element && !insertionPoint) || (isWire && (!insertionPoint || "edge" in insertionPoint))) return;
-    setPicker({ spot: insertionPoint, at: placeOnScreen(element), isWire });
+    if ((element && !insertionPoint) || (isConnecting && (!insertionPoint || "edge" in insertionPoint)))
+      return;
+    setPicker({ insertionPoint, anchor: screenRectOf(element), isConnecting });
   };
 
-  const leave = () => {
+  const clearSelection = () => {
     setSelection(EMPTY_SELECTION);
     show({});
   };
 
-  const takeOut = (out: Selection) => {
-    if (out.nodes.size + out.edges.size === 0) return;
-    actions.remove(out);
-    leave();
+  const removeSelection = (target: Selection) => {
+    if (target.nodes.size + target.edges.size === 0) return;
+    actions.remove(target);
+    clearSelection();
   };
 
   /** The content to copy: the focused note, or else the selected nodes and their adjacent notes. */
-  const marked = () => {
+  const selectedFragment = () => {
     const graph = positionedGraphOf(draft.getState().document);
-    const all = notesIn(draft.getState().document["notes"]);
+    const all = parseNotes(draft.getState().document["notes"]);
     const note = document.activeElement?.closest<HTMLElement>("[data-note]")?.dataset["note"];
     return note === undefined
-      ? { graph: subgraph(graph, selection.nodes), notes: notesAt(graph, all, selection.nodes) }
-      : { graph: { nodes: [], edges: [] }, notes: all.filter((each) => each.id === note) };
+      ? { graph: subgraph(graph, selection.nodes), notes: notesNear(graph, all, selection.nodes) }
+      : { graph: { nodes: [], edges: [] }, notes: all.filter((item) => item.id === note) };
   };
 
   const copy = () => {
-    const chosen = marked();
-    if (chosen.graph.nodes.length + chosen.notes.length === 0) return undefined;
-    notifications.show({ message: text.copied(sizeOf(chosen)) });
-    return serializeFragment(chosen);
+    const fragment = selectedFragment();
+    if (fragment.graph.nodes.length + fragment.notes.length === 0) return undefined;
+    notifications.show({ message: text.copied(sizeOf(fragment)) });
+    return serializeFragment(fragment);
   };
 
-  const again = (run: () => void) => () => {
+  const withFormReset = (run: () => void) => () => {
     run();
-    setRound((before) => before + 1);
+    setResetKey((before) => before + 1);
   };
 
-  const spot = picker?.spot;
+  const target = picker?.insertionPoint;
   /**
    * The canvas's editing callbacks. Stable while no picker is open, because a new object re-renders all
    * nodes.
@@ -173,16 +175,19 @@ export function useWorkbench(session: EditSession) {
     const graph = () => graphOf(draft.getState().document);
     const change = (to: (before: Graph) => Graph) => draft.getState().edit(onGraph(to));
     return {
-      refusal: (wire) => connectionError(graph(), wire),
-      onConnect: (wire) => {
-        change((before) => connect(before, wire));
+      connectionError: (edge) => connectionError(graph(), edge),
+      onConnect: (edge) => {
+        change((before) => connect(before, edge));
         setPicker(undefined);
       },
       onMove: (positions) => change((before) => move(before, positions)),
-      onAdd: (insertionPoint, anchor) => setPicker({ spot: insertionPoint, at: anchor, isWire: false }),
-      pending: spot && "from" in spot ? { ...spot, refused: connectionErrors(graph(), spot) } : undefined,
+      onAdd: (insertionPoint, anchor) => setPicker({ insertionPoint, anchor, isConnecting: false }),
+      pending:
+        target && "from" in target
+          ? { ...target, invalidTargets: connectionErrors(graph(), target) }
+          : undefined,
     };
-  }, [spot, draft]);
+  }, [target, draft]);
 
   return {
     search,
@@ -192,42 +197,42 @@ export function useWorkbench(session: EditSession) {
     canvas,
     selection,
     select,
-    asked: picker,
-    setAsked: setPicker,
-    making: creatingTypes,
-    make: (node: string, type: string | undefined) =>
+    picker,
+    setPicker,
+    creatingTypes,
+    setCreatingType: (node: string, type: string | undefined) =>
       setCreatingTypes((before) => ({ ...before, [node]: type })),
-    wanted: focusPointer,
-    setWanted: setFocusPointer,
-    round,
+    focusPointer,
+    setFocusPointer,
+    resetKey,
     editing,
     actions,
     notes: useNotes(draft, canvas),
     /** Where a palette item goes: after the selection, or after the only unconnected output. */
-    spotFor: (kind: PaletteItem): InsertionPoint | undefined => {
-      if (kind.node.type === "source") return undefined;
-      const element = single(selection);
-      if (element && "node" in element) return endOf(now(), element.node);
-      const graph = now();
+    insertionPointFor: (item: PaletteItem): InsertionPoint | undefined => {
+      if (item.node.type === "source") return undefined;
+      const element = singleSelected(selection);
+      if (element && "node" in element) return edgeStartOf(currentGraph(), element.node);
+      const graph = currentGraph();
       const open = graph.nodes.flatMap(({ id: from }) =>
         openBranches(graph, from).map((branch) => ({ from, branch })),
       );
       return open.length === 1 ? open[0] : undefined;
     },
     /** Opens a node and scrolls it into view. */
-    lead: (node: string) => {
+    openTestMessage: (node: string) => {
       setSelection(selectOnly({ node }));
       show({ node });
-      setFocusPointer(SENDING);
+      setFocusPointer(FOCUS_SEND_BUTTON);
       requestAnimationFrame(() => canvas.current?.reveal(node));
     },
-    remove: (picked: GraphElement) => takeOut(selectOnly(picked)),
-    undo: again(() => draft.temporal.getState().undo()),
-    redo: again(() => draft.temporal.getState().redo()),
+    remove: (element: GraphElement) => removeSelection(selectOnly(element)),
+    undo: withFormReset(() => draft.temporal.getState().undo()),
+    redo: withFormReset(() => draft.temporal.getState().redo()),
     /** Navigates to a validation error. */
-    go: (pointer: string) => {
+    goToProblem: (pointer: string) => {
       const [list, index] = pointerSegments(pointer);
-      const { nodes, edges } = now();
+      const { nodes, edges } = currentGraph();
       const node = list === "nodes" ? nodes[Number(index)] : undefined;
       const edge = list === "edges" ? edges[Number(index)] : undefined;
       if (node) open({ node: node.id });
@@ -238,29 +243,30 @@ export function useWorkbench(session: EditSession) {
     keys: {
       add: () => openPicker(false),
       connect: () => openPicker(true),
-      remove: () => takeOut(selection),
-      selectAll: () => setSelection({ nodes: new Set(now().nodes.map((node) => node.id)), edges: new Set() }),
+      remove: () => removeSelection(selection),
+      selectAll: () =>
+        setSelection({ nodes: new Set(currentGraph().nodes.map((node) => node.id)), edges: new Set() }),
       copy,
       cut: () => {
-        const chosen = marked();
+        const fragment = selectedFragment();
         const cut = copy();
         if (cut === undefined) return undefined;
-        const toRemove = { nodes: ids(chosen.graph.nodes), edges: EMPTY_SELECTION.edges };
+        const toRemove = { nodes: ids(fragment.graph.nodes), edges: EMPTY_SELECTION.edges };
         const { edit } = draft.getState();
         const graph = onGraph((before) => remove(before, toRemove.nodes, toRemove.edges));
-        edit((before) => removeNotes(graph(before), ids(chosen.notes)));
-        if (toRemove.nodes.size > 0) leave();
+        edit((before) => removeNotes(graph(before), ids(fragment.notes)));
+        if (toRemove.nodes.size > 0) clearSelection();
         return cut;
       },
       paste: (clipboardText: string) => {
-        const found = parseFragment(clipboardText);
-        if (!found) return void notifications.show({ message: text.notGraph, color: "yellow" });
+        const fragment = parseFragment(clipboardText);
+        if (!fragment) return void notifications.show({ message: text.notGraph, color: "yellow" });
         draft.getState().edit((before) => {
-          const updated = pasteInto(before, found);
+          const updated = pasteInto(before, fragment);
           setSelection({ nodes: updated.ids, edges: new Set() });
           return updated.document;
         });
-        notifications.show({ message: text.pasted(sizeOf(found)) });
+        notifications.show({ message: text.pasted(sizeOf(fragment)) });
       },
     },
   };

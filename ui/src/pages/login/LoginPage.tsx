@@ -27,7 +27,7 @@ export function LoginPage() {
     },
   });
   const problem = login.error ? asProblem(login.error) : undefined;
-  const wantsCode = code !== "" || problem?.at.some(({ pointer }) => pointer === "/code");
+  const wantsCode = code !== "" || problem?.errors.some(({ pointer }) => pointer === "/code");
   const provider = setup?.sign_in_with;
   return (
     <AuthLayout title={text.login.title}>
@@ -44,7 +44,7 @@ export function LoginPage() {
           mb="md"
           href={`/api/auth/oidc?${new URLSearchParams({ to: to ?? "/" }).toString()}`}
         >
-          {text.login.with(provider)}
+          {text.login.withProvider(provider)}
         </Button>
       )}
       {expired && !login.error && <Alert color="yellow">{text.login.expired}</Alert>}

@@ -13,7 +13,7 @@ import "./logs.css";
 /** Within this many pixels of the bottom counts as scrolled to the end. */
 const END_PX = 24;
 
-const LOOKS: Readonly<Record<LogLevel, { color: string; shape: string }>> = {
+const STYLES: Readonly<Record<LogLevel, { color: string; shape: string }>> = {
   error: { color: "red", shape: "✕" },
   warn: { color: "yellow", shape: "▲" },
   info: { color: "blue", shape: "●" },
@@ -22,13 +22,13 @@ const LOOKS: Readonly<Record<LogLevel, { color: string; shape: string }>> = {
 
 interface Props {
   lines: readonly LogLine[];
-  follows: boolean;
+  isFollowing: boolean;
   pause: () => void;
   resume: () => void;
 }
 
 /** A scrollable log view. It follows new lines while at the bottom, and pauses when scrolled up. */
-export function LogLines({ lines, follows, pause, resume }: Props) {
+export function LogLines({ lines, isFollowing, pause, resume }: Props) {
   const containerRef = useRef<HTMLDivElement>(null);
   // eslint-disable-next-line react-hooks/incompatible-library -- The compiler is not used.
   const rows = useVirtualizer({
@@ -40,8 +40,9 @@ export function LogLines({ lines, follows, pause, resume }: Props) {
   });
   const height = rows.getTotalSize();
   useEffect(() => {
-    if (follows && containerRef.current) containerRef.current.scrollTop = containerRef.current.scrollHeight;
-  }, [follows, height, lines]);
+    if (isFollowing && containerRef.current)
+      containerRef.current.scrollTop = containerRef.current.scrollHeight;
+  }, [isFollowing, height, lines]);
   const top = useRef(0);
   const onScroll = () => {
     const element = containerRef.current;
@@ -49,8 +50,8 @@ export function LogLines({ lines, follows, pause, resume }: Props) {
     const wentUp = element.scrollTop < top.current - 1;
     top.current = element.scrollTop;
     const isAtEnd = element.scrollHeight - element.scrollTop - element.clientHeight < END_PX;
-    if (follows && wentUp && !isAtEnd) pause();
-    if (!follows && isAtEnd && !wentUp) resume();
+    if (isFollowing && wentUp && !isAtEnd) pause();
+    if (!isFollowing && isAtEnd && !wentUp) resume();
   };
   return (
     <div
@@ -92,7 +93,7 @@ function messageText({ message, workflow }: LogLine): string {
 
 const Line = memo(function Line({ line }: { line: LogLine }) {
   const zone = useZone((state) => state.zone);
-  const look = LOOKS[line.level];
+  const style = STYLES[line.level];
   const time = absolute(line.at_ms, zone);
   const ms = String(line.at_ms % 1000).padStart(3, "0");
   return (
@@ -103,10 +104,10 @@ const Line = memo(function Line({ line }: { line: LogLine }) {
       <Badge
         size="sm"
         variant="outline"
-        color={look.color}
+        color={style.color}
         tt="none"
         className="log-level"
-        leftSection={<span aria-hidden>{look.shape}</span>}
+        leftSection={<span aria-hidden>{style.shape}</span>}
       >
         {line.level}
       </Badge>
@@ -116,7 +117,7 @@ const Line = memo(function Line({ line }: { line: LogLine }) {
             className="log-workflow"
             to="/logs"
             search={(before) => ({ ...before, workflow: line.workflow ?? "" })}
-            aria-label={strings.only(line.workflow)}
+            aria-label={strings.filterByWorkflow(line.workflow)}
           >
             {line.workflow}
           </LinkAnchor>

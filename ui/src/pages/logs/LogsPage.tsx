@@ -9,7 +9,7 @@ import { workflowsQuery } from "../../api/queries";
 import { without } from "../../app/searchParams";
 import { useNow } from "../../app/clock";
 import { grouped } from "../../format/numbers";
-import { span } from "../../format/time";
+import { formatDuration } from "../../format/time";
 import { Empty } from "../../components/Empty";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loading } from "../../components/Loaded";
@@ -22,39 +22,48 @@ import { linesContaining } from "./tail";
 import { PastLogs } from "./PastLogs";
 import { useTail } from "./useTail";
 
-type Go = (change: (before: LogSearch) => LogSearch) => void;
+type UpdateSearch = (change: (before: LogSearch) => LogSearch) => void;
 
 /** This node's live log. */
 export function LogsPage() {
   const search = useSearch({ from: "/inside/logs" });
   const navigate = useNavigate();
-  const go: Go = (change) => void navigate({ to: "/logs", search: change, replace: true });
+  const updateSearch: UpdateSearch = (change) =>
+    void navigate({ to: "/logs", search: change, replace: true });
   return (
     <Page title={strings.title}>
-      <Filter search={search} go={go} />
+      <Filter search={search} updateSearch={updateSearch} />
       {search.at === undefined ? (
-        <Tailed key={`${search.level ?? ""} ${search.workflow ?? ""}`} search={search} go={go} />
+        <LiveTail
+          key={`${search.level ?? ""} ${search.workflow ?? ""}`}
+          search={search}
+          updateSearch={updateSearch}
+        />
       ) : (
-        <PastLogs search={search} at={search.at} onEnd={() => go((before) => without(before, "at"))} />
+        <PastLogs
+          search={search}
+          at={search.at}
+          onEnd={() => updateSearch((before) => without(before, "at"))}
+        />
       )}
     </Page>
   );
 }
 
-function Filter({ search, go }: { search: LogSearch; go: Go }) {
+function Filter({ search, updateSearch }: { search: LogSearch; updateSearch: UpdateSearch }) {
   const [searchText, setSearchText] = useState("");
   const { data: list } = useQuery(workflowsQuery({ limit: 200 }));
   const ids = new Set(list?.data.map((workflow) => workflow.id));
   if (search.workflow !== undefined) ids.add(search.workflow);
   if (searchText !== "") ids.add(searchText);
-  const [typed, setTyped] = useState(search.text ?? "");
+  const [inputText, setInputText] = useState(search.text ?? "");
   const find = useDebouncedCallback((value: string) => {
-    go((before) => {
+    updateSearch((before) => {
       const rest = without(before, "text");
       return value === "" ? rest : { ...rest, text: value };
     });
   }, 200);
-  const isNarrow = Object.keys(search).length > 0;
+  const isFiltered = Object.keys(search).length > 0;
   return (
     <Group gap="sm" align="flex-end" role="search" aria-label={strings.filter}>
       <Select
@@ -64,8 +73,8 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
         value={search.level ?? "debug"}
         allowDeselect={false}
         onChange={(value) => {
-          const level = LEVELS.find((each) => each === value);
-          go((before) => {
+          const level = LEVELS.find((level) => level === value);
+          updateSearch((before) => {
             const rest = without(before, "level");
             return level === undefined || level === "debug" ? rest : { ...rest, level };
           });
@@ -81,7 +90,7 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
         clearable
         onSearchChange={setSearchText}
         onChange={(workflow) =>
-          go((before) => {
+          updateSearch((before) => {
             const rest = without(before, "workflow");
             return workflow === null ? rest : { ...rest, workflow };
           })
@@ -90,18 +99,18 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
       <TextInput
         label={strings.text}
         w={{ base: "100%", xs: 240 }}
-        value={typed}
+        value={inputText}
         onChange={(event) => {
-          setTyped(event.currentTarget.value);
+          setInputText(event.currentTarget.value);
           find(event.currentTarget.value.trim());
         }}
       />
-      {isNarrow && (
+      {isFiltered && (
         <Button
           variant="subtle"
           onClick={() => {
-            setTyped("");
-            go(() => ({}));
+            setInputText("");
+            updateSearch(() => ({}));
           }}
         >
           {text.state.clear}
@@ -111,28 +120,32 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
   );
 }
 
-function Tailed({ search, go }: { search: LogSearch; go: Go }) {
-  const { tail, isLoaded, error, lostAtMs, pause, resume, reload } = useTail(search);
+function LiveTail({ search, updateSearch }: { search: LogSearch; updateSearch: UpdateSearch }) {
+  const { tail, isLoaded, error, disconnectedAtMs, pause, resume, reload } = useTail(search);
   const shown = linesContaining(tail.lines, search.text ?? "");
-  const newLineCount = linesContaining(tail.waiting, search.text ?? "").length;
+  const newLineCount = linesContaining(tail.buffered, search.text ?? "").length;
   return (
     <>
       {error != null && <ErrorAlert error={error} retry={reload} />}
-      {lostAtMs !== undefined && <Lost sinceMs={lostAtMs} />}
+      {disconnectedAtMs !== undefined && <DisconnectedAlert sinceMs={disconnectedAtMs} />}
       {tail.restarted && (
         <Alert color="blue" p="xs">
           {strings.restarted}
         </Alert>
       )}
       <Group gap="xs" mih={36} fz="sm">
-        <Button variant={tail.follows ? "light" : "filled"} size="xs" onClick={tail.follows ? pause : resume}>
-          {tail.follows
+        <Button
+          variant={tail.isFollowing ? "light" : "filled"}
+          size="xs"
+          onClick={tail.isFollowing ? pause : resume}
+        >
+          {tail.isFollowing
             ? strings.pause
             : newLineCount > 0
-              ? strings.fresh(grouped(newLineCount))
-              : strings.follow}
+              ? strings.showNew(grouped(newLineCount))
+              : strings.resume}
         </Button>
-        <span role="status">{tail.follows ? strings.following : strings.still}</span>
+        <span role="status">{tail.isFollowing ? strings.following : strings.paused}</span>
         {tail.missed > 0 && (
           <Group gap="xs" role="status" data-testid="missed">
             {strings.missed(grouped(tail.missed))}
@@ -148,37 +161,45 @@ function Tailed({ search, go }: { search: LogSearch; go: Go }) {
       {!isLoaded && tail.lines.length === 0 ? (
         error == null && <Loading />
       ) : shown.length === 0 ? (
-        <None search={search} held={tail.lines.length} go={go} />
+        <EmptyState search={search} loadedCount={tail.lines.length} updateSearch={updateSearch} />
       ) : (
-        <LogLines lines={shown} follows={tail.follows} pause={pause} resume={resume} />
+        <LogLines lines={shown} isFollowing={tail.isFollowing} pause={pause} resume={resume} />
       )}
     </>
   );
 }
 
-function Lost({ sinceMs }: { sinceMs: number }) {
+function DisconnectedAlert({ sinceMs }: { sinceMs: number }) {
   const now = useNow();
   return (
     <Alert color="yellow" icon={<IconPlugConnectedX />} p="xs" role="status">
-      {strings.lost(span(now - sinceMs))}
+      {strings.disconnected(formatDuration(now - sinceMs))}
     </Alert>
   );
 }
 
-function None({ search, held, go }: { search: LogSearch; held: number; go: Go }) {
-  if (search.text !== undefined && held > 0)
+function EmptyState({
+  search,
+  loadedCount,
+  updateSearch,
+}: {
+  search: LogSearch;
+  loadedCount: number;
+  updateSearch: UpdateSearch;
+}) {
+  if (search.text !== undefined && loadedCount > 0)
     return (
       <Empty
-        title={text.state.noneMatches(strings.lines(grouped(held)))}
+        title={text.state.noMatches(strings.lines(grouped(loadedCount)))}
         action={
-          <Button variant="light" onClick={() => go((before) => without(before, "text"))}>
+          <Button variant="light" onClick={() => updateSearch((before) => without(before, "text"))}>
             {text.state.clear}
           </Button>
         }
       >
-        {strings.noneHint}
+        {strings.searchHint}
       </Empty>
     );
-  const isNarrow = search.level !== undefined || search.workflow !== undefined;
-  return <Empty title={isNarrow ? strings.noneFits : strings.none}>{strings.noneYet}</Empty>;
+  const isFiltered = search.level !== undefined || search.workflow !== undefined;
+  return <Empty title={isFiltered ? strings.noMatches : strings.none}>{strings.emptyHint}</Empty>;
 }

@@ -3,13 +3,13 @@ import { useQuery } from "@tanstack/react-query";
 import { logsAroundQuery } from "../../api/logs";
 import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
-import { At } from "../../components/Time";
+import { Timestamp } from "../../components/Time";
 import { logs as strings } from "../../text/logs";
 import { LogLines } from "./LogLines";
 import type { LogSearch } from "./search";
 import { linesContaining } from "./tail";
 
-const still = () => undefined;
+const noop = () => undefined;
 
 /** The log lines from one minute in the past. */
 export function PastLogs({ search, at, onEnd }: { search: LogSearch; at: number; onEnd: () => void }) {
@@ -20,19 +20,19 @@ export function PastLogs({ search, at, onEnd }: { search: LogSearch; at: number;
     <>
       <Group gap="xs" mih={36} fz="sm">
         <Button size="xs" variant="light" onClick={onEnd}>
-          {strings.follow}
+          {strings.resume}
         </Button>
         <span role="status">
-          {strings.then} <At ms={at} />
+          {strings.around} <Timestamp ms={at} />
         </span>
       </Group>
       <Loaded query={query}>
         {({ data }) => {
           const shown = linesContaining(data, text);
           return shown.length === 0 ? (
-            <Empty title={strings.noneThen}>{strings.noneThenHint}</Empty>
+            <Empty title={strings.noneRetained}>{strings.noneRetainedHint}</Empty>
           ) : (
-            <LogLines lines={shown} follows={false} pause={still} resume={still} />
+            <LogLines lines={shown} isFollowing={false} pause={noop} resume={noop} />
           );
         }}
       </Loaded>

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { LogLine } from "../../api/logs";
-import { arrived, caughtUp, EMPTY, RETAINED_MAX, linesContaining, paused, resumed } from "./tail";
+import { addLines, applyCatchUp, EMPTY, RETAINED_MAX, linesContaining, paused, resumed } from "./tail";
 
 const line = (sequence: number, message = `line ${sequence}`): LogLine => ({
   sequence,
@@ -11,32 +11,32 @@ const line = (sequence: number, message = `line ${sequence}`): LogLine => ({
 });
 const lines = (from: number, until: number) =>
   Array.from({ length: until - from }, (_, index) => line(from + index));
-const numbers = (list: readonly LogLine[]) => list.map((each) => each.sequence);
+const numbers = (list: readonly LogLine[]) => list.map((item) => item.sequence);
 
 test("D17: new lines are buffered while paused", () => {
-  const reading = paused(arrived(EMPTY, lines(0, 3)));
-  const later = arrived(arrived(reading, lines(3, 5)), lines(4, 6));
+  const reading = paused(addLines(EMPTY, lines(0, 3)));
+  const later = addLines(addLines(reading, lines(3, 5)), lines(4, 6));
   expect(later.lines).toBe(reading.lines);
-  expect(numbers(later.waiting)).toEqual([3, 4, 5]);
+  expect(numbers(later.buffered)).toEqual([3, 4, 5]);
   const again = resumed(later);
   expect(numbers(again.lines)).toEqual([0, 1, 2, 3, 4, 5]);
-  expect([again.follows, again.waiting.length]).toEqual([true, 0]);
+  expect([again.isFollowing, again.buffered.length]).toEqual([true, 0]);
 });
 
 test("lines from both the stream and the request are deduplicated", () => {
-  const tail = caughtUp(arrived(EMPTY, lines(0, 3)), { data: lines(1, 5), next: 5 });
+  const tail = applyCatchUp(addLines(EMPTY, lines(0, 3)), { data: lines(1, 5), next: 5 });
   expect(numbers(tail.lines)).toEqual([0, 1, 2, 3, 4]);
 });
 
 test("D15: memory is bounded, and lines dropped while paused are counted", () => {
-  expect(arrived(EMPTY, lines(0, RETAINED_MAX + 5)).lines).toHaveLength(RETAINED_MAX);
-  const waiting = arrived(paused(EMPTY), lines(0, RETAINED_MAX + 5));
-  expect([waiting.waiting.length, waiting.missed]).toEqual([RETAINED_MAX, 5]);
+  expect(addLines(EMPTY, lines(0, RETAINED_MAX + 5)).lines).toHaveLength(RETAINED_MAX);
+  const waiting = addLines(paused(EMPTY), lines(0, RETAINED_MAX + 5));
+  expect([waiting.buffered.length, waiting.missed]).toEqual([RETAINED_MAX, 5]);
 });
 
 test("a node restart resets sequence numbers", () => {
-  const before = caughtUp(EMPTY, { data: lines(0, 9), next: 9 });
-  const after = caughtUp(before, { data: lines(0, 2), next: 2 });
+  const before = applyCatchUp(EMPTY, { data: lines(0, 9), next: 9 });
+  const after = applyCatchUp(before, { data: lines(0, 2), next: 2 });
   expect([numbers(after.lines), after.restarted]).toEqual([[0, 1], true]);
 });
 

@@ -6,8 +6,8 @@ export const RETAINED_MAX = 5000;
 /** The visible lines, and those buffered while the tail is paused. */
 export interface Tail {
   readonly lines: readonly LogLine[];
-  readonly waiting: readonly LogLine[];
-  readonly follows: boolean;
+  readonly buffered: readonly LogLine[];
+  readonly isFollowing: boolean;
   /** Lines that the node logged faster than it could stream. */
   readonly missed: number;
   /** The expected sequence number of the next line. */
@@ -18,54 +18,54 @@ export interface Tail {
 
 export const EMPTY: Tail = {
   lines: [],
-  waiting: [],
-  follows: true,
+  buffered: [],
+  isFollowing: true,
   missed: 0,
   next: 0,
   restarted: false,
 };
 
-function joined(before: readonly LogLine[], more: readonly LogLine[]): readonly LogLine[] {
+function appendNew(before: readonly LogLine[], more: readonly LogLine[]): readonly LogLine[] {
   const last = before.at(-1)?.sequence ?? -1;
   const newLines = more.filter((line) => line.sequence > last);
   return newLines.length === 0 ? before : [...before, ...newLines];
 }
 
 /** Adds lines. While paused they are buffered, so that the visible lines do not move. */
-export function arrived(tail: Tail, more: readonly LogLine[]): Tail {
+export function addLines(tail: Tail, more: readonly LogLine[]): Tail {
   const next = Math.max(tail.next, (more.at(-1)?.sequence ?? -1) + 1);
-  if (tail.follows) {
-    return { ...tail, next, lines: joined(tail.lines, more).slice(-RETAINED_MAX) };
+  if (tail.isFollowing) {
+    return { ...tail, next, lines: appendNew(tail.lines, more).slice(-RETAINED_MAX) };
   }
   const last = tail.lines.at(-1)?.sequence ?? -1;
-  const behind = more.filter((line) => line.sequence > last);
-  const waiting = joined(tail.waiting, behind);
-  const over = Math.max(0, waiting.length - RETAINED_MAX);
-  return { ...tail, next, waiting: waiting.slice(over), missed: tail.missed + over };
+  const newLines = more.filter((line) => line.sequence > last);
+  const waiting = appendNew(tail.buffered, newLines);
+  const overflow = Math.max(0, waiting.length - RETAINED_MAX);
+  return { ...tail, next, buffered: waiting.slice(overflow), missed: tail.missed + overflow };
 }
 
 /** Applies the response of a catch-up request. */
-export function caughtUp(tail: Tail, answer: { data: readonly LogLine[]; next: number }): Tail {
+export function applyCatchUp(tail: Tail, response: { data: readonly LogLine[]; next: number }): Tail {
   // A lower sequence number means that the node restarted.
-  if (answer.next < tail.next) {
-    return { ...EMPTY, lines: answer.data, next: answer.next, restarted: true };
+  if (response.next < tail.next) {
+    return { ...EMPTY, lines: response.data, next: response.next, restarted: true };
   }
-  return { ...arrived(tail, answer.data), next: answer.next };
+  return { ...addLines(tail, response.data), next: response.next };
 }
 
 /** Shows the buffered lines and resumes following. */
 export function resumed(tail: Tail): Tail {
   return {
     ...tail,
-    follows: true,
-    lines: joined(tail.lines, tail.waiting).slice(-RETAINED_MAX),
-    waiting: [],
+    isFollowing: true,
+    lines: appendNew(tail.lines, tail.buffered).slice(-RETAINED_MAX),
+    buffered: [],
   };
 }
 
 /** Pauses following. */
 export function paused(tail: Tail): Tail {
-  return { ...tail, follows: false };
+  return { ...tail, isFollowing: false };
 }
 
 /** The lines that contain a text, ignoring case. */

@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useState } from "react";
 import { logStream, readLogs, type LogFilter, type LogLine } from "../../api/logs";
-import { arrived, caughtUp, EMPTY, paused, resumed, type Tail } from "./tail";
+import { addLines, applyCatchUp, EMPTY, paused, resumed, type Tail } from "./tail";
 
 interface TailState {
   readonly tail: Tail;
@@ -8,7 +8,7 @@ interface TailState {
   readonly isLoaded: boolean;
   readonly error: unknown;
   /** When the stream disconnected, in Unix milliseconds. */
-  readonly lostAtMs: number | undefined;
+  readonly disconnectedAtMs: number | undefined;
   readonly pause: () => void;
   readonly resume: () => void;
   readonly reload: () => void;
@@ -22,10 +22,10 @@ export function useTail({ level, workflow }: LogFilter): TailState {
   const [tail, setTail] = useState(EMPTY);
   const [isLoaded, setLoaded] = useState(false);
   const [error, setError] = useState<unknown>();
-  const [lostAtMs, setLostAtMs] = useState<number>();
+  const [disconnectedAtMs, setLostAtMs] = useState<number>();
   const [attempt, setAttempt] = useState(0);
   const reload = useCallback(() => {
-    setTail((before) => ({ ...EMPTY, follows: before.follows }));
+    setTail((before) => ({ ...EMPTY, isFollowing: before.isFollowing }));
     setLoaded(false);
     setAttempt((before) => before + 1);
   }, []);
@@ -35,20 +35,20 @@ export function useTail({ level, workflow }: LogFilter): TailState {
       ...(level === undefined ? {} : { level }),
       ...(workflow === undefined ? {} : { workflow }),
     };
-    let isOver = false;
+    let isClosed = false;
     let source: EventSource | undefined;
     let timer: ReturnType<typeof setTimeout> | undefined;
 
     // The stream opens before this request, so lines logged in between are duplicated instead of lost.
     const poll = async () => {
       try {
-        const answer = await readLogs(filter, 0);
-        if (isOver) return;
-        setTail((before) => caughtUp(before, answer));
+        const response = await readLogs(filter, 0);
+        if (isClosed) return;
+        setTail((before) => applyCatchUp(before, response));
         setError(undefined);
         setLoaded(true);
       } catch (failure) {
-        if (!isOver) setError(failure);
+        if (!isClosed) setError(failure);
       }
     };
     const open = () => {
@@ -66,7 +66,7 @@ export function useTail({ level, workflow }: LogFilter): TailState {
       };
       source.addEventListener("logs", (event: MessageEvent<string>) => {
         const lines = JSON.parse(event.data) as LogLine[];
-        setTail((before) => arrived(before, lines));
+        setTail((before) => addLines(before, lines));
       });
       source.addEventListener("missed", (event: MessageEvent<string>) => {
         const missed = JSON.parse(event.data) as number;
@@ -75,7 +75,7 @@ export function useTail({ level, workflow }: LogFilter): TailState {
     };
     open();
     return () => {
-      isOver = true;
+      isClosed = true;
       clearTimeout(timer);
       source?.close();
     };
@@ -83,5 +83,5 @@ export function useTail({ level, workflow }: LogFilter): TailState {
 
   const pause = useCallback(() => setTail(paused), []);
   const resume = useCallback(() => setTail(resumed), []);
-  return { tail, isLoaded, error, lostAtMs, pause, resume, reload };
+  return { tail, isLoaded, error, disconnectedAtMs, pause, resume, reload };
 }

@@ -12,7 +12,7 @@ import { Tokens } from "./Tokens";
 /** The current user's account page. */
 export function ProfilePage() {
   const me = useMe();
-  const strings = profileText.me;
+  const strings = profileText.account;
   return (
     <Page title={profileText.title}>
       <SimpleGrid cols={{ base: 1, md: 2, xl: 3 }}>
@@ -28,7 +28,7 @@ export function ProfilePage() {
         <Section title={profileText.password.title} hint={profileText.password.hint}>
           <PasswordForm />
         </Section>
-        <Section title={profileText.factor.title} hint={profileText.factor.hint}>
+        <Section title={profileText.twoFactor.title} hint={profileText.twoFactor.hint}>
           <TwoFactor />
         </Section>
       </SimpleGrid>

@@ -30,13 +30,13 @@ export function Sessions() {
   });
   const columns: Column<Session>[] = [
     { key: "address", label: strings.address, cell: (session) => session.address },
-    { key: "opened", label: strings.opened, cell: (session) => <Ago ms={session.opened_at} /> },
-    { key: "seen", label: strings.seen, cell: (session) => <Ago ms={session.seen_at} /> },
+    { key: "opened", label: strings.loggedIn, cell: (session) => <Ago ms={session.opened_at} /> },
+    { key: "seen", label: strings.lastActive, cell: (session) => <Ago ms={session.seen_at} /> },
     {
       key: "end",
       label: strings.end,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       cell: (session) =>
         session.current ? (
           <Text span size="sm" c="dimmed">
@@ -46,7 +46,7 @@ export function Sessions() {
           <Button
             size="xs"
             variant="default"
-            aria-label={strings.endOf(session.address)}
+            aria-label={strings.endLabel(session.address)}
             loading={end.isPending && end.variables === session.id}
             onClick={() => end.mutate(session.id)}
           >
@@ -68,16 +68,16 @@ export function Sessions() {
         )}
       </Loaded>
       {end.error && <ErrorAlert error={end.error} />}
-      <Everywhere />
+      <LogOutEverywhere />
     </>
   );
 }
 
-function Everywhere() {
+function LogOutEverywhere() {
   const [isConfirming, confirmation] = useDisclosure(false);
   const client = useQueryClient();
   const navigate = useNavigate();
-  const out = useMutation({
+  const logOut = useMutation({
     mutationFn: logOutEverywhere,
     onSuccess: async () => {
       closeStream();
@@ -96,9 +96,9 @@ function Everywhere() {
           danger
           title={strings.confirmTitle}
           submit={strings.submit}
-          pending={out.isPending}
-          error={out.error}
-          onConfirm={() => out.mutate()}
+          pending={logOut.isPending}
+          error={logOut.error}
+          onConfirm={() => logOut.mutate()}
           onClose={confirmation.close}
         >
           {strings.confirm}

@@ -23,9 +23,9 @@ import { profileText } from "../../text/users";
 
 const strings = profileText.tokens;
 
-type Expiration = keyof typeof strings.ends;
-const AREAS = Object.entries(strings.areas).map(([value, label]) => ({ value, label }));
-const ENDS = Object.entries(strings.ends).map(([value, label]) => ({ value, label }));
+type Expiration = keyof typeof strings.expirations;
+const SCOPE_OPTIONS = Object.entries(strings.scopeLabels).map(([value, label]) => ({ value, label }));
+const EXPIRATION_OPTIONS = Object.entries(strings.expirations).map(([value, label]) => ({ value, label }));
 
 /** Creates a token and shows it once. */
 export function TokenDialog({ onClose }: { onClose: () => void }) {
@@ -34,26 +34,26 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
   const [name, setName] = useState("");
   const [role, setRole] = useState<Role>("Viewer");
   const [scopes, setScopes] = useState<Scope[]>([]);
-  const [end, setEnd] = useState<Expiration>("90");
-  const make = useMutation({
+  const [expiration, setExpiration] = useState<Expiration>("90");
+  const create = useMutation({
     // The token must not outlive this dialog in the cache.
     gcTime: 0,
     mutationFn: () =>
       createToken({
         name,
         role,
-        expires_in_days: end === "never" ? null : Number(end),
+        expires_in_days: expiration === "never" ? null : Number(expiration),
         scopes: scopes.length > 0 ? scopes : null,
       }),
     onSuccess: () => client.invalidateQueries({ queryKey: tokensQuery.queryKey }),
   });
-  if (make.data) return <NewToken token={make.data.token} onClose={onClose} />;
+  if (create.data) return <NewToken token={create.data.token} onClose={onClose} />;
   return (
     <FormDialog
       title={strings.add}
       submit={strings.submit}
-      pending={make.isPending}
-      onSubmit={() => make.mutate()}
+      pending={create.isPending}
+      onSubmit={() => create.mutate()}
       onClose={onClose}
     >
       <TextInput
@@ -76,19 +76,19 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
       <MultiSelect
         label={strings.scopes}
         description={strings.scopesHint}
-        placeholder={scopes.length > 0 ? undefined : strings.everything}
-        data={AREAS}
+        placeholder={scopes.length > 0 ? undefined : strings.allScopes}
+        data={SCOPE_OPTIONS}
         searchable
         value={scopes}
         onChange={(value) => setScopes(value as Scope[])}
       />
       <NativeSelect
-        label={strings.end}
-        data={ENDS}
-        value={end}
-        onChange={(event) => setEnd(event.currentTarget.value as Expiration)}
+        label={strings.expiration}
+        data={EXPIRATION_OPTIONS}
+        value={expiration}
+        onChange={(event) => setExpiration(event.currentTarget.value as Expiration)}
       />
-      {make.error && <ErrorAlert error={make.error} />}
+      {create.error && <ErrorAlert error={create.error} />}
     </FormDialog>
   );
 }
@@ -99,18 +99,18 @@ function NewToken({ token, onClose }: { token: string; onClose: () => void }) {
     <Modal
       opened
       onClose={onClose}
-      title={strings.onceTitle}
+      title={strings.newTokenTitle}
       closeOnClickOutside={false}
       closeOnEscape={false}
       withCloseButton={false}
     >
       <Stack gap="sm">
         <Alert color="yellow" icon={<IconAlertTriangle />}>
-          {strings.once}
+          {strings.newTokenWarning}
         </Alert>
         <Group gap="xs" align="end" wrap="nowrap">
           <TextInput
-            label={strings.onceLabel}
+            label={strings.newTokenLabel}
             readOnly
             value={token}
             style={{ flex: 1 }}
@@ -125,10 +125,10 @@ function NewToken({ token, onClose }: { token: string; onClose: () => void }) {
             )}
           </CopyButton>
         </Group>
-        <Text size="sm">{strings.onceUse}</Text>
+        <Text size="sm">{strings.newTokenUsage}</Text>
         <Code block>{strings.header}</Code>
         <Group justify="flex-end">
-          <Button onClick={onClose}>{strings.onceClose}</Button>
+          <Button onClick={onClose}>{strings.newTokenClose}</Button>
         </Group>
       </Stack>
     </Modal>

@@ -11,7 +11,7 @@ import { Confirm } from "../../components/Confirm";
 import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
 import { StackTable, type Column } from "../../components/StackTable";
-import { Ago, At } from "../../components/Time";
+import { Ago, Timestamp } from "../../components/Time";
 import { text } from "../../text/en";
 import { profileText } from "../../text/users";
 import { TokenDialog } from "./TokenDialog";
@@ -37,7 +37,7 @@ export function Tokens() {
             {me.role === "Administrator" && (
               <SegmentedControl
                 size="xs"
-                aria-label={strings.whose}
+                aria-label={strings.ownerFilter}
                 value={all ? "all" : "mine"}
                 onChange={(value) =>
                   void navigate({ search: value === "all" ? { tokens: "all" } : {}, replace: true })
@@ -60,7 +60,7 @@ export function Tokens() {
           {({ data }) => (
             <TokenTable
               tokens={data.filter((token) => all || token.user === me.username)}
-              owners={all}
+              showOwner={all}
               onRevoke={setRevoked}
             />
           )}
@@ -74,14 +74,15 @@ export function Tokens() {
 
 function TokenTable({
   tokens,
-  owners,
+  showOwner,
   onRevoke,
 }: {
   tokens: readonly Token[];
-  owners: boolean;
+  showOwner: boolean;
   onRevoke: (token: Token) => void;
 }) {
-  if (tokens.length === 0) return <Empty title={text.state.none(strings.one)}>{strings.none}</Empty>;
+  if (tokens.length === 0)
+    return <Empty title={text.state.none(strings.singular)}>{strings.emptyHint}</Empty>;
   const owner: Column<Token> = { key: "owner", label: strings.owner, cell: (token) => token.user };
   const columns: Column<Token>[] = [
     {
@@ -93,21 +94,21 @@ function TokenTable({
         </Text>
       ),
     },
-    ...(owners ? [owner] : []),
-    { key: "role", label: strings.role, plain: true, cell: (token) => token.role },
-    { key: "scopes", label: strings.scopes, cell: areasOf },
-    { key: "made", label: strings.made, cell: (token) => <Ago ms={token.created_at} /> },
-    { key: "until", label: strings.until, cell: (token) => <End token={token} /> },
+    ...(showOwner ? [owner] : []),
+    { key: "role", label: strings.role, hideLabel: true, cell: (token) => token.role },
+    { key: "scopes", label: strings.scopes, cell: scopesOf },
+    { key: "made", label: strings.created, cell: (token) => <Ago ms={token.created_at} /> },
+    { key: "until", label: strings.expires, cell: (token) => <Expiry token={token} /> },
     {
       key: "revoke",
       label: strings.revoke,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       cell: (token) => (
         <Button
           size="xs"
           variant="default"
-          aria-label={strings.revokeOf(token.name)}
+          aria-label={strings.revokeLabel(token.name)}
           onClick={() => onRevoke(token)}
         >
           {strings.revoke}
@@ -118,16 +119,16 @@ function TokenTable({
   return <StackTable label={strings.title} rows={tokens} columns={columns} rowKey={(token) => token.id} />;
 }
 
-function areasOf({ scopes }: Token) {
-  const labels: Readonly<Record<string, string>> = strings.areas;
-  return scopes?.map((scope) => labels[scope] ?? scope).join(", ") ?? strings.everything;
+function scopesOf({ scopes }: Token) {
+  const labels: Readonly<Record<string, string>> = strings.scopeLabels;
+  return scopes?.map((scope) => labels[scope] ?? scope).join(", ") ?? strings.allScopes;
 }
 
-function End({ token }: { token: Token }) {
+function Expiry({ token }: { token: Token }) {
   const now = useNow();
   if (!token.expires_at) return strings.never;
-  if (Date.parse(token.expires_at) <= now) return strings.ended;
-  return <At ms={token.expires_at} />;
+  if (Date.parse(token.expires_at) <= now) return strings.expired;
+  return <Timestamp ms={token.expires_at} />;
 }
 
 function RevokeDialog({ token, onClose }: { token: Token; onClose: () => void }) {

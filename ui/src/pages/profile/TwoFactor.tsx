@@ -8,32 +8,33 @@ import { Loaded } from "../../components/Loaded";
 import { text } from "../../text/en";
 import { profileText } from "../../text/users";
 
-const strings = profileText.factor;
+const strings = profileText.twoFactor;
 
 /** Sets up, confirms and disables TOTP two-factor authentication. */
 export function TwoFactor() {
   const query = useQuery(twoFactorQuery);
-  const [spare, setSpare] = useState<readonly string[]>();
-  if (spare) return <Spare codes={spare} onDone={() => setSpare(undefined)} />;
+  const [recoveryCodes, setRecoveryCodes] = useState<readonly string[]>();
+  if (recoveryCodes)
+    return <RecoveryCodes codes={recoveryCodes} onDone={() => setRecoveryCodes(undefined)} />;
   return (
     <Loaded query={query}>
       {({ active, spare_codes }) =>
-        active ? <Ending left={spare_codes} /> : <Beginning onDone={setSpare} />
+        active ? <DisableForm remainingCodes={spare_codes} /> : <SetUpForm onDone={setRecoveryCodes} />
       }
     </Loaded>
   );
 }
 
-function Beginning({ onDone }: { onDone: (codes: readonly string[]) => void }) {
+function SetUpForm({ onDone }: { onDone: (codes: readonly string[]) => void }) {
   const begin = useMutation({ mutationFn: beginTwoFactor });
   if (!begin.data)
     return (
-      <WithPassword submit={strings.begin} change={begin} onSubmit={(password) => begin.mutate(password)} />
+      <WithPassword submit={strings.setUp} change={begin} onSubmit={(password) => begin.mutate(password)} />
     );
-  return <Confirming {...begin.data} onDone={onDone} />;
+  return <ConfirmForm {...begin.data} onDone={onDone} />;
 }
 
-function Confirming({
+function ConfirmForm({
   secret,
   uri,
   onDone,
@@ -61,13 +62,13 @@ function Confirming({
       <Stack gap="sm" maw={360}>
         <Text size="sm">{strings.scan}</Text>
         <img
-          alt={strings.picture}
+          alt={strings.qrCodeAlt}
           width={200}
           height={200}
           src={`data:image/svg+xml,${encodeURIComponent(renderSVG(uri))}`}
         />
         <Text size="sm">
-          {strings.type} <Code>{secret}</Code>
+          {strings.manualEntry} <Code>{secret}</Code>
         </Text>
         <TextInput
           label={strings.code}
@@ -85,10 +86,10 @@ function Confirming({
   );
 }
 
-function Spare({ codes, onDone }: { codes: readonly string[]; onDone: () => void }) {
+function RecoveryCodes({ codes, onDone }: { codes: readonly string[]; onDone: () => void }) {
   return (
     <Stack gap="sm">
-      <Text size="sm">{strings.spare}</Text>
+      <Text size="sm">{strings.recoveryCodes}</Text>
       <Code block>{codes.join("\n")}</Code>
       <Group gap="xs">
         <CopyButton value={codes.join("\n")}>
@@ -98,13 +99,13 @@ function Spare({ codes, onDone }: { codes: readonly string[]; onDone: () => void
             </Button>
           )}
         </CopyButton>
-        <Button onClick={onDone}>{strings.kept}</Button>
+        <Button onClick={onDone}>{strings.recoveryCodesSaved}</Button>
       </Group>
     </Stack>
   );
 }
 
-function Ending({ left }: { left: number }) {
+function DisableForm({ remainingCodes }: { remainingCodes: number }) {
   const client = useQueryClient();
   const end = useMutation({
     mutationFn: disableTwoFactor,
@@ -112,8 +113,8 @@ function Ending({ left }: { left: number }) {
   });
   return (
     <Stack gap="sm">
-      <Text size="sm">{strings.active(left)}</Text>
-      <WithPassword submit={strings.end} change={end} onSubmit={(password) => end.mutate(password)} />
+      <Text size="sm">{strings.active(remainingCodes)}</Text>
+      <WithPassword submit={strings.disable} change={end} onSubmit={(password) => end.mutate(password)} />
     </Stack>
   );
 }

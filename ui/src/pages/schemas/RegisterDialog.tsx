@@ -36,7 +36,7 @@ export function RegisterDialog({
   });
   return (
     <FormDialog
-      title={before ? `${text.another}: ${before.id}` : text.register}
+      title={before ? `${text.newVersion}: ${before.id}` : text.register}
       submit={text.save}
       pending={register.isPending}
       size="lg"

@@ -6,7 +6,7 @@ import { useState } from "react";
 import {
   deleteSchema,
   schemaQuery,
-  schemaUsersQuery,
+  schemaUsedByQuery,
   schemaVersionsQuery,
   type SchemaVersion,
   type SchemaView,
@@ -49,7 +49,7 @@ export function SchemaPage() {
 }
 
 function UsedBy({ id }: { id: string }) {
-  const query = useQuery(schemaUsersQuery(id));
+  const query = useQuery(schemaUsedByQuery(id));
   return (
     <section aria-label={text.usedBy}>
       <Title order={2} mb="xs">
@@ -85,9 +85,9 @@ function readable(schema: string): string {
 
 /** A version's content and diff. */
 function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
-  const [chosen, setChosen] = useState<string>();
+  const [selected, setSelected] = useState<string>();
   const index = Math.max(
-    versions.findIndex(({ version }) => `${version}` === chosen),
+    versions.findIndex(({ version }) => `${version}` === selected),
     0,
   );
   const [shown, before] = [versions[index], versions[index + 1]];
@@ -98,7 +98,7 @@ function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
         <NativeSelect
           label={text.column.version}
           value={`${shown.version}`}
-          onChange={(event) => setChosen(event.currentTarget.value)}
+          onChange={(event) => setSelected(event.currentTarget.value)}
           data={versions.map(({ version }) => `${version}`)}
         />
         <Text size="sm" c="dimmed">
@@ -134,13 +134,13 @@ function Actions({ document, etag }: { document: SchemaView; etag: string }) {
       await navigate({ to: "/schemas" });
       client.removeQueries({ queryKey: ["schemas", "one", id] });
       await client.invalidateQueries({ queryKey: ["schemas"] });
-      notifications.show({ message: text.gone(id) });
+      notifications.show({ message: text.deleted(id) });
     },
   });
   return (
     <>
       <ActionButton operation="registerSchema" onClick={() => setOpen("version")}>
-        {text.another}
+        {text.newVersion}
       </ActionButton>
       <ActionButton
         operation="deleteSchema"

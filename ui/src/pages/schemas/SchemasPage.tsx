@@ -14,6 +14,7 @@ import { Page } from "../../components/Page";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { text as base } from "../../text/en";
+import { listingText } from "../../text/listing";
 import { schemaText as text } from "../../text/schemas";
 import { RegisterDialog } from "./RegisterDialog";
 
@@ -23,7 +24,7 @@ export function SchemasPage() {
   const query = useQuery(schemasQuery(pageOf(search)));
   const navigate = useNavigate();
   const [isNew, setNew] = useState(false);
-  const go = (next: ListSearch) => void navigate({ to: "/schemas", search: next, replace: true });
+  const updateSearch = (next: ListSearch) => void navigate({ to: "/schemas", search: next, replace: true });
   const register = (
     <ActionButton operation="registerSchema" onClick={() => setNew(true)}>
       {text.register}
@@ -35,7 +36,7 @@ export function SchemasPage() {
         <SearchBox
           label={text.search}
           value={search.search}
-          onChange={(next) => go(next === undefined ? {} : { search: next })}
+          onChange={(next) => updateSearch(next === undefined ? {} : { search: next })}
         />
       </Group>
       <Loaded query={query}>
@@ -49,7 +50,7 @@ export function SchemasPage() {
                   page={search.page}
                   onChange={(page) => {
                     const rest = omit(search, "page");
-                    go(page === undefined ? rest : { ...rest, page });
+                    updateSearch(page === undefined ? rest : { ...rest, page });
                   }}
                 />
               </>
@@ -57,17 +58,17 @@ export function SchemasPage() {
           }
           if (search.search === undefined) {
             return (
-              <Empty title={base.state.none(text.one)} action={register}>
-                {text.none}
+              <Empty title={base.state.none(text.singular)} action={register}>
+                {text.emptyHint}
               </Empty>
             );
           }
           const clear = (
-            <Button variant="default" onClick={() => go({})}>
+            <Button variant="default" onClick={() => updateSearch({})}>
               {base.state.clear}
             </Button>
           );
-          return <Empty title={base.state.noneMatches("them")} action={clear} />;
+          return <Empty title={listingText.noResults} action={clear} />;
         }}
       </Loaded>
       {isNew && (
@@ -97,7 +98,7 @@ const COLUMNS: readonly Column<SchemaView>[] = [
     cell: ({ compatibility }) => compatibility.replace("_", ", "),
   },
   { key: "owner", label: text.column.owner, cell: ({ owner }) => owner ?? "–" },
-  { key: "changed", label: text.column.changed, cell: (row) => <Ago ms={row.changed_at} /> },
+  { key: "changed", label: text.column.updated, cell: (row) => <Ago ms={row.changed_at} /> },
 ];
 
 function Rows({ rows }: { rows: readonly SchemaView[] }) {

@@ -13,7 +13,7 @@ import {
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { DEFAULT_TAG, saveSetting, settingsQuery, type Setting } from "../../api/settings";
+import { DEFAULT_ETAG, saveSetting, settingsQuery, type Setting } from "../../api/settings";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loaded } from "../../components/Loaded";
 import { accessPolicyText as strings } from "../../text/accessPolicy";
@@ -62,7 +62,7 @@ function PolicyForm({ setting }: { setting: Setting | undefined }) {
     mutationFn: () => {
       const value = { ...policy };
       for (const list of LISTS) value[list] = policy[list].map((line) => line.trim()).filter(Boolean);
-      return saveSetting(NAME, setting?.etag ?? DEFAULT_TAG, JSON.stringify({ value }));
+      return saveSetting(NAME, setting?.etag ?? DEFAULT_ETAG, JSON.stringify({ value }));
     },
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: settingsQuery.queryKey });

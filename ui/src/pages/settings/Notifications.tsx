@@ -3,11 +3,11 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { testNotifications, type TestResult } from "../../api/alerts";
-import { DEFAULT_TAG, isSecret, saveSetting, settingsQuery, type Setting } from "../../api/settings";
+import { DEFAULT_ETAG, isSecret, saveSetting, settingsQuery, type Setting } from "../../api/settings";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loaded } from "../../components/Loaded";
 import { alertsText } from "../../text/alerts";
-import { draftOf, shownOf, type Draft } from "./notification";
+import { notificationBody, inputValueOf, type Draft } from "./notification";
 
 const strings = alertsText.settings;
 const NAME = "notification_settings";
@@ -37,9 +37,9 @@ export function Notifications() {
 function Form({ setting }: { setting: Setting | undefined }) {
   const client = useQueryClient();
   const before = (setting?.value ?? {}) as Draft;
-  const [typed, setTyped] = useState<Draft>({});
+  const [edits, setEdits] = useState<Draft>({});
   const save = useMutation({
-    mutationFn: () => saveSetting(NAME, setting?.etag ?? DEFAULT_TAG, draftOf(before, typed)),
+    mutationFn: () => saveSetting(NAME, setting?.etag ?? DEFAULT_ETAG, notificationBody(before, edits)),
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: settingsQuery.queryKey });
       notifications.show({ message: strings.saved, color: "teal" });
@@ -68,10 +68,10 @@ function Form({ setting }: { setting: Setting | undefined }) {
                 inputWrapperOrder={["label", "input", "description", "error"]}
                 placeholder={secret ? strings.secretSet : undefined}
                 autoComplete="off"
-                value={shownOf(typed[name] ?? (secret ? "" : storedValue))}
+                value={inputValueOf(edits[name] ?? (secret ? "" : storedValue))}
                 onChange={(event) => {
                   const value = event.currentTarget.value;
-                  setTyped((others) => ({ ...others, [name]: value }));
+                  setEdits((others) => ({ ...others, [name]: value }));
                 }}
               />
             );
@@ -79,10 +79,10 @@ function Form({ setting }: { setting: Setting | undefined }) {
         </SimpleGrid>
         <Checkbox
           label={strings.ssl}
-          checked={Boolean(typed["smtp_ssl"] ?? before["smtp_ssl"])}
+          checked={Boolean(edits["smtp_ssl"] ?? before["smtp_ssl"])}
           onChange={(event) => {
             const checked = event.currentTarget.checked;
-            setTyped((others) => ({ ...others, smtp_ssl: checked }));
+            setEdits((others) => ({ ...others, smtp_ssl: checked }));
           }}
         />
         <Group>

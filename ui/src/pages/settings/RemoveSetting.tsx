@@ -9,15 +9,15 @@ export function RemoveSetting({ setting, onClose }: { setting: Setting; onClose:
   const client = useQueryClient();
   const { name, etag } = setting;
   const strings = settingsText.remove;
-  const again = () => client.invalidateQueries({ queryKey: settingsQuery.queryKey });
+  const refetch = () => client.invalidateQueries({ queryKey: settingsQuery.queryKey });
   const remove = useMutation({
     mutationFn: () => removeSetting(name, etag),
     onSuccess: async () => {
-      await again();
+      await refetch();
       notifications.show({ message: settingsText.done.removed(name), color: "teal" });
       onClose();
     },
-    onError: again,
+    onError: refetch,
   });
   return (
     <Confirm

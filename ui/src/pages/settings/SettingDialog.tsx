@@ -4,14 +4,14 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { asProblem } from "../../api/problem";
 import {
-  DEFAULT_TAG,
-  brief,
-  draftOf,
+  DEFAULT_ETAG,
+  formatInline,
+  settingBody,
   isSecret,
   readSetting,
   saveSetting,
   settingsQuery,
-  shown,
+  formatForEditing,
   type Setting,
 } from "../../api/settings";
 import { changesOf } from "../../components/changes";
@@ -22,14 +22,14 @@ import { text } from "../../text/en";
 import { settingsText } from "../../text/settings";
 
 const strings = settingsText.form;
-const FIELDS = [[strings.what, (setting: Setting) => brief(setting.value)]] as const;
+const FIELDS = [[strings.valueColumn, (setting: Setting) => formatInline(setting.value)]] as const;
 
 type Kind = "text" | "json";
 
 /** The initial input value. Secrets are never shown. */
-function firstOf(setting: Setting | undefined): { kind: Kind; text: string } {
+function initialValueOf(setting: Setting | undefined): { kind: Kind; text: string } {
   if (!setting || isSecret(setting.value)) return { kind: "text", text: "" };
-  return shown(setting.value);
+  return formatForEditing(setting.value);
 }
 
 /** Creates or edits a setting, or replaces a secret. */
@@ -38,8 +38,8 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
   // The list keeps refreshing, but the edit stays tied to its initial version.
   const [original, setOriginal] = useState(setting);
   const [name, setName] = useState(setting?.name ?? "");
-  const [{ kind, text: value }, setValue] = useState(() => firstOf(setting));
-  const [missing, setMissing] = useState<string>();
+  const [{ kind, text: value }, setValue] = useState(() => initialValueOf(setting));
+  const [validationError, setValidationError] = useState<string>();
   const [theirs, setTheirs] = useState<Setting>();
   const secret = original !== undefined && isSecret(original.value);
   const save = useMutation({
@@ -53,25 +53,25 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
       if (asProblem(error).isConflict) setTheirs(await readSetting(name));
     },
   });
-  const faultOf = (): string | undefined => {
+  const validate = (): string | undefined => {
     if (name.trim() === "") return strings.nameMissing;
     if (secret && value === "") return strings.secretMissing;
     try {
-      draftOf(kind, value);
+      settingBody(kind, value);
       return undefined;
     } catch (error) {
-      return strings.badJson(error instanceof Error ? error.message : String(error));
+      return strings.invalidJson(error instanceof Error ? error.message : String(error));
     }
   };
   const submit = (etag: string) => {
-    const fault = faultOf();
-    setMissing(fault);
-    if (fault === undefined) save.mutate({ draft: draftOf(kind, value), etag });
+    const error = validate();
+    setValidationError(error);
+    if (error === undefined) save.mutate({ draft: settingBody(kind, value), etag });
   };
-  const take = () => {
+  const acceptTheirs = () => {
     if (!theirs) return;
     setOriginal(theirs);
-    setValue(firstOf(theirs));
+    setValue(initialValueOf(theirs));
     setTheirs(undefined);
     save.reset();
   };
@@ -82,7 +82,7 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
       size="lg"
       submit={text.action.save}
       pending={save.isPending}
-      onSubmit={() => submit(original?.etag ?? DEFAULT_TAG)}
+      onSubmit={() => submit(original?.etag ?? DEFAULT_ETAG)}
       onClose={onClose}
     >
       {!original && (
@@ -113,13 +113,13 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
           onChange={(to, next) => setValue({ kind: to, text: next })}
         />
       )}
-      {missing && (
+      {validationError && (
         <Alert color="red" role="alert">
-          {missing}
+          {validationError}
         </Alert>
       )}
       {theirs ? (
-        <Conflict pending={save.isPending} onKeep={() => submit(theirs.etag)} onTake={take}>
+        <Conflict pending={save.isPending} onKeepMine={() => submit(theirs.etag)} onUseTheirs={acceptTheirs}>
           <ChangedValues changes={changesOf(original ?? { ...theirs, value: "" }, theirs, FIELDS)} />
         </Conflict>
       ) : (

@@ -2,7 +2,7 @@ import { Button, Code, Group, Paper, Stack, Text, TextInput, Title } from "@mant
 import { IconLock, IconPlus, IconSearch } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
 import { getRouteApi } from "@tanstack/react-router";
-import { brief, isSecret, settingsQuery, type Setting } from "../../api/settings";
+import { formatInline, isSecret, settingsQuery, type Setting } from "../../api/settings";
 import { count } from "../../format/numbers";
 import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
@@ -22,15 +22,18 @@ export function SettingsList() {
   const { search, open, name } = route.useSearch();
   const navigate = route.useNavigate();
   const query = useQuery(settingsQuery);
-  const go = (to: SettingsSearch) => void navigate({ search: { search, ...to }, replace: true });
-  const close = () => go({});
-  const named = query.data?.find((setting) => setting.name === name);
+  const updateSearch = (to: SettingsSearch) => void navigate({ search: { search, ...to }, replace: true });
+  const close = () => updateSearch({});
+  const selected = query.data?.find((setting) => setting.name === name);
   return (
     <Paper withBorder p="md" component="section" aria-label={strings.title}>
       <Stack gap="sm">
         <Group justify="space-between">
           <Title order={2}>{strings.title}</Title>
-          <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => go({ open: "add" })}>
+          <Button
+            leftSection={<IconPlus size={16} aria-hidden />}
+            onClick={() => updateSearch({ open: "add" })}
+          >
             {strings.add}
           </Button>
         </Group>
@@ -53,14 +56,14 @@ export function SettingsList() {
             <Rows
               all={all}
               search={search ?? ""}
-              onOpen={(action, which) => go({ open: action, name: which })}
+              onOpen={(action, settingName) => updateSearch({ open: action, name: settingName })}
             />
           )}
         </Loaded>
       </Stack>
       {open === "add" && <SettingDialog setting={undefined} onClose={close} />}
-      {open === "change" && named && <SettingDialog setting={named} onClose={close} />}
-      {open === "remove" && named && <RemoveSetting setting={named} onClose={close} />}
+      {open === "change" && selected && <SettingDialog setting={selected} onClose={close} />}
+      {open === "remove" && selected && <RemoveSetting setting={selected} onClose={close} />}
     </Paper>
   );
 }
@@ -72,7 +75,7 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
   if (matching.length === 0)
     return (
       <Empty
-        title={text.state.noneMatches(count(all.length))}
+        title={text.state.noMatches(count(all.length))}
         action={
           <Button variant="default" onClick={() => void navigate({ search: {} })}>
             {text.state.clear}
@@ -93,20 +96,20 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
     {
       key: "value",
       label: strings.columns.value,
-      plain: true,
+      hideLabel: true,
       cell: (setting) => <Value setting={setting} />,
     },
     {
       key: "changed",
-      label: strings.columns.changed,
+      label: strings.columns.updated,
       width: 120,
       cell: (setting) => <Ago ms={setting.changed_at} />,
     },
     {
       key: "actions",
       label: strings.columns.actions,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       width: 210,
       cell: (setting) => <Actions setting={setting} onOpen={onOpen} />,
     },
@@ -119,21 +122,21 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
 type Open = (action: "change" | "remove", name: string) => void;
 
 function Actions({ setting, onOpen }: { setting: Setting; onOpen: Open }) {
-  const word = isSecret(setting.value) ? strings.replace : strings.change;
+  const action = isSecret(setting.value) ? strings.replace : strings.edit;
   return (
     <Group gap="xs" justify="flex-end">
       <Button
         size="xs"
         variant="default"
-        aria-label={strings.edit(word, setting.name)}
+        aria-label={strings.actionLabel(action, setting.name)}
         onClick={() => onOpen("change", setting.name)}
       >
-        {word}
+        {action}
       </Button>
       <Button
         size="xs"
         variant="subtle"
-        aria-label={strings.edit(settingsText.remove.submit, setting.name)}
+        aria-label={strings.actionLabel(settingsText.remove.submit, setting.name)}
         onClick={() => onOpen("remove", setting.name)}
       >
         {settingsText.remove.submit}
@@ -144,7 +147,7 @@ function Actions({ setting, onOpen }: { setting: Setting; onOpen: Open }) {
 
 /** A setting's value. For a secret, shows only that it is set (D12). */
 function Value({ setting }: { setting: Setting }) {
-  if (!isSecret(setting.value)) return <Code>{brief(setting.value)}</Code>;
+  if (!isSecret(setting.value)) return <Code>{formatInline(setting.value)}</Code>;
   return (
     <Group gap={6}>
       <IconLock size={16} aria-hidden />

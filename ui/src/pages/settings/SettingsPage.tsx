@@ -52,7 +52,7 @@ function Node() {
               [strings.name, node.name],
               [strings.version, node.version],
               [strings.mode, strings.modes[node.mode] ?? node.mode],
-              [strings.runs, node.runs_workflows ? strings.yes : strings.no],
+              [strings.runsWorkflows, node.runs_workflows ? strings.yes : strings.no],
             ]}
           />
         )}

@@ -1,4 +1,4 @@
-import { brief } from "../../api/settings";
+import { formatInline } from "../../api/settings";
 
 /** The fields of the notification setting. */
 export type Draft = Readonly<Record<string, unknown>>;
@@ -7,13 +7,13 @@ export type Draft = Readonly<Record<string, unknown>>;
  * Builds the request from the stored values and the edits. Cleared fields are removed, and untouched secrets
  * are preserved.
  */
-export function draftOf(before: Draft, typed: Draft): string {
-  const all = Object.entries({ ...before, ...typed });
+export function notificationBody(before: Draft, edits: Draft): string {
+  const all = Object.entries({ ...before, ...edits });
   const entries = all.filter(([, value]) => value !== "" && value !== false && value != null);
   return JSON.stringify({ value: Object.fromEntries(entries) });
 }
 
 /** Formats a value for an input, with exact numbers. */
-export function shownOf(value: unknown): string {
-  return value == null ? "" : brief(value);
+export function inputValueOf(value: unknown): string {
+  return value == null ? "" : formatInline(value);
 }

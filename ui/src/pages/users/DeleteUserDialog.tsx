@@ -5,35 +5,35 @@ import { Confirm } from "../../components/Confirm";
 import { usersText } from "../../text/users";
 
 /** Deletes a user after confirmation. */
-export function DeleteUserDialog({ who, onClose }: { who: string; onClose: () => void }) {
+export function DeleteUserDialog({ username, onClose }: { username: string; onClose: () => void }) {
   const client = useQueryClient();
-  const userResult = useQuery(userQuery(who));
+  const userResult = useQuery(userQuery(username));
   const tokens = useQuery(tokensQuery);
   const remove = useMutation({
     mutationFn: async () => {
-      const { etag } = userResult.data ?? (await client.query(userQuery(who)));
-      await deleteUser(who, etag);
+      const { etag } = userResult.data ?? (await client.query(userQuery(username)));
+      await deleteUser(username, etag);
     },
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: ["users"] });
       await client.invalidateQueries({ queryKey: tokensQuery.queryKey });
-      notifications.show({ message: usersText.done.removed(who), color: "teal" });
+      notifications.show({ message: usersText.done.removed(username), color: "teal" });
       onClose();
     },
     onError: () => void userResult.refetch(),
   });
-  const theirs = tokens.data?.data.filter((token) => token.user === who).length;
+  const tokenCount = tokens.data?.data.filter((token) => token.user === username).length;
   return (
     <Confirm
       danger
-      title={usersText.removeTitle(who)}
+      title={usersText.removeTitle(username)}
       submit={usersText.remove}
       pending={remove.isPending}
       error={remove.error ?? userResult.error}
       onConfirm={() => remove.mutate()}
       onClose={onClose}
     >
-      {usersText.removeHint(usersText.tokens(theirs))}
+      {usersText.removeHint(usersText.tokens(tokenCount))}
     </Confirm>
   );
 }

@@ -23,14 +23,14 @@ const FIELDS = [
 ] as const;
 
 /** Edits a user's details and role, based on the version loaded when the dialog opened. */
-export function EditUserDialog({ who, onClose }: { who: string; onClose: () => void }) {
-  const query = useQuery(userQuery(who));
-  if (query.data) return <ChangeForm person={query.data.document} onClose={onClose} />;
+export function EditUserDialog({ username, onClose }: { username: string; onClose: () => void }) {
+  const query = useQuery(userQuery(username));
+  if (query.data) return <EditUserForm user={query.data.document} onClose={onClose} />;
   return (
     <Modal
       opened
       onClose={onClose}
-      title={usersText.changeTitle(who)}
+      title={usersText.editTitle(username)}
       closeButtonProps={{ "aria-label": text.action.close }}
     >
       <Loaded query={query}>{() => null}</Loaded>
@@ -38,11 +38,11 @@ export function EditUserDialog({ who, onClose }: { who: string; onClose: () => v
   );
 }
 
-function ChangeForm({ person, onClose }: { person: User; onClose: () => void }) {
+function EditUserForm({ user, onClose }: { user: User; onClose: () => void }) {
   const client = useQueryClient();
   const me = useMe();
-  const [original, setOriginal] = useState(person);
-  const [edited, setEdited] = useState(person);
+  const [original, setOriginal] = useState(user);
+  const [edited, setEdited] = useState(user);
   const [theirs, setTheirs] = useState<User>();
   const save = useMutation({
     mutationFn: (etag: string) =>
@@ -64,7 +64,7 @@ function ChangeForm({ person, onClose }: { person: User; onClose: () => void }) 
     },
   });
   const change = (part: Partial<User>) => setEdited((before) => ({ ...before, ...part }));
-  const take = () => {
+  const acceptTheirs = () => {
     if (!theirs) return;
     setOriginal(theirs);
     setEdited(theirs);
@@ -73,7 +73,7 @@ function ChangeForm({ person, onClose }: { person: User; onClose: () => void }) 
   };
   return (
     <FormDialog
-      title={usersText.changeTitle(person.username)}
+      title={usersText.editTitle(user.username)}
       submit={text.action.save}
       pending={save.isPending}
       onSubmit={() => save.mutate(original.etag)}
@@ -108,7 +108,11 @@ function ChangeForm({ person, onClose }: { person: User; onClose: () => void }) 
         onChange={(event) => change({ disabled: event.currentTarget.checked })}
       />
       {theirs ? (
-        <Conflict pending={save.isPending} onKeep={() => save.mutate(theirs.etag)} onTake={take}>
+        <Conflict
+          pending={save.isPending}
+          onKeepMine={() => save.mutate(theirs.etag)}
+          onUseTheirs={acceptTheirs}
+        >
           <ChangedValues changes={changesOf(original, theirs, FIELDS)} />
         </Conflict>
       ) : (

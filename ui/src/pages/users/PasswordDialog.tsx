@@ -8,18 +8,18 @@ import { FormDialog } from "../../components/FormDialog";
 import { usersText } from "../../text/users";
 
 /** Resets a user's password and explains the consequences. */
-export function PasswordDialog({ who, onClose }: { who: string; onClose: () => void }) {
+export function PasswordDialog({ username, onClose }: { username: string; onClose: () => void }) {
   const [password, setPassword] = useState("");
   const reset = useMutation({
-    mutationFn: () => resetPassword(who, password),
+    mutationFn: () => resetPassword(username, password),
     onSuccess: () => {
-      notifications.show({ message: usersText.done.reset(who), color: "teal" });
+      notifications.show({ message: usersText.done.reset(username), color: "teal" });
       onClose();
     },
   });
   return (
     <FormDialog
-      title={usersText.resetTitle(who)}
+      title={usersText.resetTitle(username)}
       submit={usersText.resetSubmit}
       pending={reset.isPending}
       onSubmit={() => reset.mutate()}

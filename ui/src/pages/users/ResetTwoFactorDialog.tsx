@@ -5,25 +5,25 @@ import { Confirm } from "../../components/Confirm";
 import { usersText } from "../../text/users";
 
 /** Resets two-factor authentication for a user who has lost their device. */
-export function ResetTwoFactorDialog({ who, onClose }: { who: string; onClose: () => void }) {
+export function ResetTwoFactorDialog({ username, onClose }: { username: string; onClose: () => void }) {
   const reset = useMutation({
-    mutationFn: () => resetTwoFactor(who),
+    mutationFn: () => resetTwoFactor(username),
     onSuccess: () => {
-      notifications.show({ message: usersText.done.factor(who), color: "teal" });
+      notifications.show({ message: usersText.done.twoFactorReset(username), color: "teal" });
       onClose();
     },
   });
   return (
     <Confirm
       danger
-      title={usersText.factorTitle(who)}
-      submit={usersText.factor}
+      title={usersText.resetTwoFactorTitle(username)}
+      submit={usersText.resetTwoFactor}
       pending={reset.isPending}
       error={reset.error}
       onConfirm={() => reset.mutate()}
       onClose={onClose}
     >
-      {usersText.factorHint}
+      {usersText.resetTwoFactorHint}
     </Confirm>
   );
 }

@@ -8,17 +8,17 @@ export function Roles() {
     <Stack gap="xs" component="section" aria-label={title}>
       <Title order={2}>{title}</Title>
       <SimpleGrid cols={{ base: 1, md: 3 }}>
-        {table.map(({ role, may, mayNot }) => (
+        {table.map(({ role, can, cannot }) => (
           <Paper key={role} withBorder p="md">
             <Stack gap={6}>
               <Title order={3} size="h5">
                 {role}
               </Title>
               <Text size="sm">
-                <b>{columns.may}:</b> {may}
+                <b>{columns.can}:</b> {can}
               </Text>
               <Text size="sm">
-                <b>{columns.mayNot}:</b> {mayNot}
+                <b>{columns.cannot}:</b> {cannot}
               </Text>
             </Stack>
           </Paper>

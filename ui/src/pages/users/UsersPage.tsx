@@ -39,37 +39,37 @@ export function UsersPage() {
   return (
     <Page title={usersText.title} actions={can("createUser") && add}>
       <RequirePermission operation="listUsers" role="Administrator">
-        <People />
+        <UserList />
       </RequirePermission>
       <Roles />
     </Page>
   );
 }
 
-function People() {
+function UserList() {
   const search = route.useSearch();
   const navigate = route.useNavigate();
-  const go = (change: Partial<UsersSearch>) =>
+  const updateSearch = (change: Partial<UsersSearch>) =>
     void navigate({
       search: ({ page, search }) => ({ page, search, ...change }),
       replace: true,
     });
-  const close = () => go({});
+  const close = () => updateSearch({});
   const page = search.page ?? 1;
   const query = useQuery(userListQuery({ page, search: search.search }));
   return (
     <>
       <Filter
-        given={search.search ?? ""}
+        initial={search.search ?? ""}
         onChange={(value) => void navigate({ search: value === "" ? {} : { search: value }, replace: true })}
       />
       <Loaded query={query}>
         {({ data, total }) =>
           data.length === 0 ? (
-            <Nobody filtered={search.search !== undefined} />
+            <EmptyState filtered={search.search !== undefined} />
           ) : (
             <Stack gap="xs">
-              <UsersTable people={data} onOpen={(open, username) => go({ open, who: username })} />
+              <UsersTable users={data} onOpen={(open, username) => updateSearch({ open, who: username })} />
               <Group justify="space-between">
                 <Text size="sm" c="dimmed" role="status">
                   {usersText.total(count(data.length), count(total))}
@@ -78,7 +78,7 @@ function People() {
                   <Pagination
                     total={Math.ceil(total / PAGE_SIZE)}
                     value={page}
-                    onChange={(next) => go({ page: next })}
+                    onChange={(next) => updateSearch({ page: next })}
                     getControlProps={(control) => ({ "aria-label": control })}
                   />
                 )}
@@ -88,39 +88,41 @@ function People() {
         }
       </Loaded>
       {search.open === "add" && <AddUserDialog onClose={close} />}
-      {search.open === "change" && search.who && <EditUserDialog who={search.who} onClose={close} />}
-      {search.open === "password" && search.who && <PasswordDialog who={search.who} onClose={close} />}
-      {search.open === "factor" && search.who && <ResetTwoFactorDialog who={search.who} onClose={close} />}
-      {search.open === "remove" && search.who && <DeleteUserDialog who={search.who} onClose={close} />}
+      {search.open === "change" && search.who && <EditUserDialog username={search.who} onClose={close} />}
+      {search.open === "password" && search.who && <PasswordDialog username={search.who} onClose={close} />}
+      {search.open === "factor" && search.who && (
+        <ResetTwoFactorDialog username={search.who} onClose={close} />
+      )}
+      {search.open === "remove" && search.who && <DeleteUserDialog username={search.who} onClose={close} />}
     </>
   );
 }
 
-function Filter({ given, onChange }: { given: string; onChange: (value: string) => void }) {
-  const [typed, setTyped] = useState(given);
-  const later = useDebouncedCallback(onChange, 250);
+function Filter({ initial, onChange }: { initial: string; onChange: (value: string) => void }) {
+  const [inputText, setInputText] = useState(initial);
+  const debouncedChange = useDebouncedCallback(onChange, 250);
   return (
     <TextInput
       aria-label={usersText.search}
       placeholder={usersText.search}
       leftSection={<IconSearch size={16} aria-hidden />}
       maw={360}
-      value={typed}
+      value={inputText}
       onChange={(event) => {
-        setTyped(event.currentTarget.value);
-        later(event.currentTarget.value.trim());
+        setInputText(event.currentTarget.value);
+        debouncedChange(event.currentTarget.value.trim());
       }}
     />
   );
 }
 
-function Nobody({ filtered }: { filtered: boolean }) {
+function EmptyState({ filtered }: { filtered: boolean }) {
   const navigate = route.useNavigate();
   const { data: all } = useQuery({ ...userListQuery({ page: 1 }), enabled: filtered });
-  if (!filtered) return <Empty title={text.state.none(usersText.person)}>{usersText.emptyHint}</Empty>;
+  if (!filtered) return <Empty title={text.state.none(usersText.singular)}>{usersText.emptyHint}</Empty>;
   return (
     <Empty
-      title={text.state.noneMatches(count(all?.total))}
+      title={text.state.noMatches(count(all?.total))}
       action={
         <Button variant="default" onClick={() => void navigate({ search: {} })}>
           {text.state.clear}

@@ -33,7 +33,7 @@ export function Causes({
           {causes.length > 1 && (
             <Text size="sm" style={{ overflowWrap: "anywhere" }}>
               <b>
-                {text.at[cause.at]} {nameOf(cause.at, cause.id)}
+                {text.location[cause.at]} {nameOf(cause.at, cause.id)}
               </b>
               {": "}
               <ServerMessage>{cause.reason}</ServerMessage>
@@ -61,12 +61,12 @@ export function Causes({
   );
 }
 
-function When({ cause: { sinceMs, latestMs, times } }: { cause: BlockingError }) {
+function When({ cause: { sinceMs, latestMs, failures } }: { cause: BlockingError }) {
   const now = useNow();
   const parts = [
-    sinceMs === undefined ? "" : `${text.first} ${ago(sinceMs, now)}`,
-    latestMs === undefined || latestMs === sinceMs ? "" : `${text.latest} ${ago(latestMs, now)}`,
-    times === undefined ? "" : text.times(times),
+    sinceMs === undefined ? "" : `${text.firstSeen} ${ago(sinceMs, now)}`,
+    latestMs === undefined || latestMs === sinceMs ? "" : `${text.lastSeen} ${ago(latestMs, now)}`,
+    failures === undefined ? "" : text.failures(failures),
   ];
   return (
     <Text size="sm" c="dimmed">

@@ -12,24 +12,24 @@ import { byCount, filterOfCause } from "../dead-letters/letters";
 const text = liveText.causes;
 
 /** Maximum causes shown. The dead letters page lists all of them. */
-const SHOWN = 3;
+const MAX_SHOWN = 3;
 
 /** Polling interval. */
 const POLL_INTERVAL_MS = 30_000;
 
 /** A workflow's dead letter causes, each linked to its dead letters. */
-export function DeadLetterSummary({ workflow, letters }: { workflow: string; letters: number }) {
+export function DeadLetterSummary({ workflow, deadLetters }: { workflow: string; deadLetters: number }) {
   const { data } = useQuery({ ...causesQuery(workflow), refetchInterval: POLL_INTERVAL_MS });
   const nameOf = useNameOf();
   return (
     <Stack gap={4} data-testid="undelivered">
       <LinkAnchor size="sm" to="/dead-letters" search={{ workflow }}>
-        {text.dead(letters)}
+        {text.deadLetters(deadLetters)}
       </LinkAnchor>
       {data && data.groups.length > 0 && (
-        <List size="sm" spacing={4} listStyleType="none" aria-label={text.ofDead}>
+        <List size="sm" spacing={4} listStyleType="none" aria-label={text.deadLetterCauses}>
           {byCount(data.groups)
-            .slice(0, SHOWN)
+            .slice(0, MAX_SHOWN)
             .map((cause) => (
               <List.Item
                 key={JSON.stringify([cause.origin, cause.kind, cause.reason])}
@@ -42,9 +42,13 @@ export function DeadLetterSummary({ workflow, letters }: { workflow: string; let
                   to="/dead-letters"
                   search={{ workflow, ...filterOfCause(cause) }}
                 >
-                  {text.deadAt(count(cause.count), cause.origin.at, nameOf(cause.origin.at, cause.origin.id))}
+                  {text.deadLettersAt(
+                    count(cause.count),
+                    cause.origin.at,
+                    nameOf(cause.origin.at, cause.origin.id),
+                  )}
                 </LinkAnchor>
-                {`, ${text.deadSince} `}
+                {`, ${text.deadLettersSince} `}
                 <Ago ms={cause.first_ms} />
                 {": "}
                 <ServerMessage>{cause.example || text.noReason}</ServerMessage>

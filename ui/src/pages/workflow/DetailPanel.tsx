@@ -14,7 +14,7 @@ import { Panel } from "./Panel";
 import { NodePanel } from "./graph/NodePanel";
 import { ValuesProvider } from "./graph/useValues";
 import type { Values } from "./graph/values";
-import { letterOf, type WorkflowSearch } from "./search";
+import { parseDeadLetterRef, type WorkflowSearch } from "./search";
 import type { Row } from "./tap/sample";
 import { TapPanel } from "./tap/TapPanel";
 import { useWorkflowNavigation } from "./useWorkflowNavigation";
@@ -32,7 +32,7 @@ export function DetailPanel({ id, graph, store, search, onPath }: Props) {
   const { open } = useWorkflowNavigation(id);
   const close = () => open({});
   const { journey, message } = search;
-  const deadLetter = journey === undefined ? undefined : letterOf(journey);
+  const deadLetter = journey === undefined ? undefined : parseDeadLetterRef(journey);
   if (deadLetter || message !== undefined) {
     return (
       <Panel key={journey ?? message} title={traceText.title(message ?? journey ?? "")} onClose={close}>
@@ -46,17 +46,17 @@ export function DetailPanel({ id, graph, store, search, onPath }: Props) {
       </Panel>
     );
   }
-  const edge = graph.edges.find((each) => each.id === search.edge);
+  const edge = graph.edges.find((edge) => edge.id === search.edge);
   if (edge) {
     return (
       <Panel key={edge.id} title={liveText.tap.title(edge.source_id, edge.target_id)} onClose={close}>
         <RequirePermission operation="tapEdge" role="Editor">
-          <Tapped id={id} edge={edge} search={search} onPath={onPath} />
+          <EdgeTap id={id} edge={edge} search={search} onPath={onPath} />
         </RequirePermission>
       </Panel>
     );
   }
-  const node = graph.nodes.find((each) => each.id === search.node);
+  const node = graph.nodes.find((node) => node.id === search.node);
   if (!node) return null;
   return (
     <Panel key={node.id} title={liveText.node.title(node.id)} onClose={close}>
@@ -68,34 +68,39 @@ export function DetailPanel({ id, graph, store, search, onPath }: Props) {
 }
 
 /** An edge's live tap. Its rows are preserved while one message is being traced. */
-function Tapped({ id, edge, search, onPath }: Pick<Props, "id" | "search" | "onPath"> & { edge: GraphEdge }) {
+function EdgeTap({
+  id,
+  edge,
+  search,
+  onPath,
+}: Pick<Props, "id" | "search" | "onPath"> & { edge: GraphEdge }) {
   const { change } = useWorkflowNavigation(id);
-  const [followed, setFollowed] = useState<TracedMessage>();
-  const follow = ({ message, entered, number, epoch }: Row) =>
-    setFollowed({ message, entered: entered ?? message, place: { seq: number, epoch } });
+  const [traced, setTraced] = useState<TracedMessage>();
+  const traceRow = ({ message, entered, number, epoch }: Row) =>
+    setTraced({ message, original: entered ?? message, position: { seq: number, epoch } });
   return (
     <>
-      {followed && (
+      {traced && (
         <>
-          <Button size="xs" variant="default" mb="xs" onClick={() => setFollowed(undefined)}>
+          <Button size="xs" variant="default" mb="xs" onClick={() => setTraced(undefined)}>
             {traceText.back}
           </Button>
           <Text fw={600} size="sm" style={{ overflowWrap: "anywhere" }}>
-            {traceText.title(followed.message.id)}
+            {traceText.title(traced.message.id)}
           </Text>
-          <MessageTrace id={id} followed={followed} onPath={onPath} />
+          <MessageTrace id={id} traced={traced} onPath={onPath} />
         </>
       )}
-      <div hidden={followed !== undefined}>
+      <div hidden={traced !== undefined}>
         <TapPanel
           workflow={id}
           edge={edge}
           contains={search.contains}
-          isHeld={followed !== undefined}
+          isTracing={traced !== undefined}
           onContains={(contains) =>
             change((before) => ({ ...without(before, "contains"), ...(contains ? { contains } : {}) }))
           }
-          onOpen={follow}
+          onOpen={traceRow}
         />
       </div>
     </>

@@ -4,7 +4,7 @@ import { memo, type ReactNode } from "react";
 import { versionsQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useLive } from "../../app/live";
 import { count, grouped, rate } from "../../format/numbers";
-import { Ago, At } from "../../components/Time";
+import { Ago, Timestamp } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
 import classes from "./live.module.css";
 
@@ -16,7 +16,7 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
   const metrics = useLive((live) => live.metricsByWorkflow[view.id]);
   const status = metrics?.status ?? view.status;
   const { data: versions } = useQuery(versionsQuery(view.id));
-  const saved = versions?.data.find((each) => each.version === view.version);
+  const saved = versions?.data.find((item) => item.version === view.version);
   const liveVersion = view.active ? status?.version : undefined;
   const facts: [string, ReactNode][] = [
     [text.live, liveVersion == null ? text.liveNone : `v${liveVersion}`],
@@ -28,7 +28,7 @@ export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
     ],
     [text.owner, view.owner ?? view.owner_id ?? "–"],
     [text.epoch, grouped(view.epoch)],
-    [text.lease, <At key="lease" ms={view.lease_until} />],
+    [text.lease, <Timestamp key="lease" ms={view.lease_until} />],
     [text.in, rate(metrics?.inRate)],
     [text.buffered, count(status?.buffered)],
     [text.reported, <Ago key="reported" ms={status?.at_ms} />],

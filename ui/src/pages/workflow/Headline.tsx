@@ -17,7 +17,7 @@ export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph
   const { statusSummary, metrics } = summarized;
   const status = metrics?.status ?? workflow.status;
   const show = (cause: BlockingError) => {
-    const node = graph.nodes.find((each) => each.type === cause.at && each.ref_id === cause.id);
+    const node = graph.nodes.find((node) => node.type === cause.at && node.ref_id === cause.id);
     if (node) open({ node: node.id });
   };
   return (
@@ -34,7 +34,7 @@ export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph
         </Group>
         {status && workflow.active && <Causes causes={causes(status)} onShow={show} />}
         {status?.dead_letters ? (
-          <DeadLetterSummary workflow={workflow.id} letters={status.dead_letters} />
+          <DeadLetterSummary workflow={workflow.id} deadLetters={status.dead_letters} />
         ) : null}
       </Stack>
     </Paper>

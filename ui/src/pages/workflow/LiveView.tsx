@@ -8,7 +8,7 @@ import { useLive } from "../../app/live";
 import type { GraphElement } from "../../canvas/navigation";
 import { graphOf } from "../../editor/graph";
 import { isObject, parseExact } from "../../format/exact";
-import { span } from "../../format/time";
+import { formatDuration } from "../../format/time";
 import { HistoryPanel } from "../../history/HistoryPanel";
 import { Loading } from "../../components/Loaded";
 import { liveText } from "../../text/live";
@@ -21,14 +21,14 @@ import type { WorkflowSearch } from "./search";
 import { Sinks } from "./Sinks";
 import { useWorkflowNavigation } from "./useWorkflowNavigation";
 
-const Picture = lazy(() => import("./graph/LiveGraph").then((module) => ({ default: module.LiveGraph })));
-const Beside = lazy(() => import("./DetailPanel").then((module) => ({ default: module.DetailPanel })));
+const LiveGraph = lazy(() => import("./graph/LiveGraph").then((module) => ({ default: module.LiveGraph })));
+const DetailPanel = lazy(() => import("./DetailPanel").then((module) => ({ default: module.DetailPanel })));
 const NoteList = lazy(() => import("../../canvas/NoteList").then((module) => ({ default: module.NoteList })));
 
-const text = liveText.picture;
+const text = liveText.graph;
 
 /** The live version's graph, or the saved version's if none is live. */
-function useRunning({ view, document }: LoadedWorkflow) {
+function useLiveGraph({ view, document }: LoadedWorkflow) {
   const { id, version, active } = view;
   const reportedVersion =
     useLive((live) => live.metricsByWorkflow[id]?.status.version) ?? view.status?.version;
@@ -41,7 +41,7 @@ function useRunning({ view, document }: LoadedWorkflow) {
     const running = other.data === undefined ? undefined : parseExact(other.data);
     return graphOf(liveVersion !== version && isObject(running) ? running : document);
   }, [other.data, document, liveVersion, version]);
-  return { runs: liveVersion, graph };
+  return { liveVersion, graph };
 }
 
 /** The live view: graph with metrics, live taps and history. */
@@ -57,12 +57,12 @@ export function LiveView({
 }) {
   const { id, version } = loaded.view;
   const { open, change } = useWorkflowNavigation(id);
-  const { runs, graph } = useRunning(loaded);
+  const { liveVersion, graph } = useLiveGraph(loaded);
   // Notes come from the saved version, whichever version is live.
   const notes = loaded.document["notes"];
   const store = useValuesStore();
   const [path, setPath] = useState<Path>();
-  const isLost = useLive((live) => live.lostAtMs !== undefined);
+  const isDisconnected = useLive((live) => live.disconnectedAtMs !== undefined);
   const wide = useMediaQuery("(min-width: 48em)", true, { getInitialValueInEffect: false });
   const view = search.view ?? (wide ? "picture" : "table");
   const selected = useMemo((): GraphElement | undefined => {
@@ -83,15 +83,17 @@ export function LiveView({
               change((before) => ({ ...before, view: next === "table" ? "table" : "picture" }))
             }
             data={[
-              { value: "picture", label: text.asPicture },
-              { value: "table", label: text.asTable },
+              { value: "picture", label: text.diagram },
+              { value: "table", label: text.table },
             ]}
           />
         </Group>
-        {isLost && <Age id={id} />}
-        {runs === undefined && <Text size="sm">{text.stopped(version)}</Text>}
-        {runs !== undefined && runs !== version && <Text size="sm">{text.older(runs, version)}</Text>}
-        <div className={classes["beside"]} data-stale={isLost || undefined}>
+        {isDisconnected && <Age id={id} />}
+        {liveVersion === undefined && <Text size="sm">{text.stopped(version)}</Text>}
+        {liveVersion !== undefined && liveVersion !== version && (
+          <Text size="sm">{text.newerVersionSaved(liveVersion, version)}</Text>
+        )}
+        <div className={classes["beside"]} data-stale={isDisconnected || undefined}>
           {view === "table" ? (
             <Stack gap="md">
               <GraphTable graph={graph} store={store} onOpen={open} />
@@ -100,7 +102,7 @@ export function LiveView({
           ) : (
             <GraphFrame graph={graph}>
               <Suspense fallback={<Loading />}>
-                <Picture
+                <LiveGraph
                   graph={graph}
                   store={store}
                   selected={selected}
@@ -113,14 +115,14 @@ export function LiveView({
           )}
           <Suspense>
             {(selected ?? search.journey ?? search.message) !== undefined && (
-              <Beside id={id} graph={graph} store={store} search={search} onPath={setPath} />
+              <DetailPanel id={id} graph={graph} store={store} search={search} onPath={setPath} />
             )}
           </Suspense>
         </div>
       </section>
       {children}
       <Sinks workflow={loaded.view} />
-      <HistoryPanel whose={{ workflow: id }} isBelow={search.at === undefined} />
+      <HistoryPanel scope={{ workflow: id }} isBelowFold={search.at === undefined} />
     </Stack>
   );
 }
@@ -132,7 +134,7 @@ function Age({ id }: { id: string }) {
   if (atMs === undefined) return null;
   return (
     <Text size="sm" fw={600} data-testid="stale">
-      {text.stale(span(now - atMs))}
+      {text.stale(formatDuration(now - atMs))}
     </Text>
   );
 }

@@ -8,6 +8,6 @@ import { workflowText } from "../../text/workflows";
 export function SavedVersionProblems({ loaded: { view, etag } }: { loaded: LoadedWorkflow }) {
   const { data } = useQuery(findingsQuery(view.id, etag));
   return data ? (
-    <Problems title={workflowText.text.known} problems={data.problems} onGo={focusField} />
+    <Problems title={workflowText.text.validation} problems={data.problems} onNavigate={focusField} />
   ) : null;
 }

@@ -21,12 +21,12 @@ interface Props {
 /** Sink controls: pause, resume, retry and skip. */
 export function SinkControls({ workflow, sink, name, next }: Props) {
   const [pendingSkip, setPendingSkip] = useState<{ until: number; waiting: number }>();
-  const act = useMutation({
+  const apply = useMutation({
     mutationFn: (control: SinkControl) => controlSink(control, workflow, sink.id),
     onSuccess: (_, control) => notifications.show({ message: text.done[control](name) }),
     onError: (error) => notifications.show({ color: "red", message: asProblem(error).message }),
   });
-  const pass = useMutation({
+  const skip = useMutation({
     mutationFn: (until: number) => skipBacklog(workflow, sink.id, until),
     onSuccess: () => {
       setPendingSkip(undefined);
@@ -34,7 +34,7 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
     },
   });
   const item = (control: SinkControl) => (
-    <ActionItem operation={SINK_CONTROLS[control]} onClick={() => act.mutate(control)}>
+    <ActionItem operation={SINK_CONTROLS[control]} onClick={() => apply.mutate(control)}>
       {text[control]}
     </ActionItem>
   );
@@ -65,10 +65,10 @@ export function SinkControls({ workflow, sink, name, next }: Props) {
           title={text.skipTitle(name, pendingSkip.waiting)}
           submit={text.submit}
           danger
-          typed={sink.id}
-          pending={pass.isPending}
-          error={pass.error}
-          onConfirm={() => pass.mutate(pendingSkip.until)}
+          requiredText={sink.id}
+          pending={skip.isPending}
+          error={skip.error}
+          onConfirm={() => skip.mutate(pendingSkip.until)}
           onClose={() => setPendingSkip(undefined)}
         >
           {text.skipText(name)}

@@ -8,7 +8,7 @@ import { useLive } from "../../app/live";
 import { useNameOf } from "../../app/names";
 import { namesOf } from "../../format/connection";
 import { count, grouped, rate } from "../../format/numbers";
-import { span } from "../../format/time";
+import { formatDuration } from "../../format/time";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
@@ -34,23 +34,23 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
     {
       key: "state",
       label: text.state,
-      plain: true,
+      hideLabel: true,
       cell: (sink) => status && <State status={status} sink={sink} />,
     },
-    { key: "waiting", label: text.waiting, end: true, cell: (sink) => count(sink.backlog) },
+    { key: "waiting", label: text.backlog, alignEnd: true, cell: (sink) => count(sink.backlog) },
     {
       key: "oldest",
       label: text.oldest,
-      end: true,
-      cell: (sink) => (sink.oldest_ms == null ? "–" : span(now - sink.oldest_ms)),
+      alignEnd: true,
+      cell: (sink) => (sink.oldest_ms == null ? "–" : formatDuration(now - sink.oldest_ms)),
     },
-    { key: "rate", label: text.rate, end: true, cell: (sink) => rate(metrics?.outRates[sink.id]) },
-    { key: "delivered", label: text.delivered, end: true, cell: (sink) => grouped(sink.delivered) },
+    { key: "rate", label: text.rate, alignEnd: true, cell: (sink) => rate(metrics?.outRates[sink.id]) },
+    { key: "delivered", label: text.delivered, alignEnd: true, cell: (sink) => grouped(sink.delivered) },
     {
       key: "hands",
       label: workflowText.column.actions,
-      quiet: true,
-      end: true,
+      hideHeader: true,
+      alignEnd: true,
       width: 44,
       cell: (sink) =>
         workflow.active && (
@@ -78,14 +78,14 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
 /** A sink's name as a link, with its description. */
 const Name = memo(function Name({ id, type }: Pick<SinkState, "id" | "type">) {
   const { data } = useQuery(connectionQuery("sinks", id));
-  const { title, more } = namesOf(data?.document ?? { id });
+  const { title, subtitle } = namesOf(data?.document ?? { id });
   return (
     <span>
       <LinkAnchor size="sm" underline="always" to="/sinks/$id" params={{ id }}>
         {title}
       </LinkAnchor>{" "}
       <Text span size="xs" c="dimmed" style={{ overflowWrap: "anywhere" }}>
-        {more === "" ? type : `${type}: ${more}`}
+        {subtitle === "" ? type : `${type}: ${subtitle}`}
       </Text>
     </span>
   );

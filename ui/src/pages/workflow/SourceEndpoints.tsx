@@ -38,25 +38,27 @@ import {
 import { Deliveries } from "./trace/Deliveries";
 import { useMessageTrace, type TracedMessage } from "./trace/useMessageTrace";
 
-const text = workflowText.entry;
+const text = workflowText.endpoint;
 
 /** The endpoints of a workflow's push sources. */
 export function SourceEndpoints({ workflow, document }: { workflow: Workflow; document: JsonObject }) {
-  const named = graphOf(document).nodes.flatMap((node) => (node.type === "source" && node.ref_id) || []);
-  const sources = useQueries({ queries: [...new Set(named)].map((id) => connectionQuery("sources", id)) });
+  const sourceIds = graphOf(document).nodes.flatMap((node) => (node.type === "source" && node.ref_id) || []);
+  const sources = useQueries({
+    queries: [...new Set(sourceIds)].map((id) => connectionQuery("sources", id)),
+  });
   const entries = sources.flatMap(({ data }) => (data && entryPoint(data.document)) ?? []);
   return entries.map((entry) => (
     <SendTestMessage
       key={entry.type + entry.path}
       workflow={workflow}
       entry={entry}
-      title={named.length > 1 ? text.titleOf(entry.source) : text.title}
+      title={sourceIds.length > 1 ? text.titleFor(entry.source) : text.title}
     />
   ));
 }
 
 /** The log position after everything accepted so far. */
-async function logEndPosition(id: string): Promise<NonNullable<TracedMessage["place"]>> {
+async function logEndPosition(id: string): Promise<NonNullable<TracedMessage["position"]>> {
   const status = await readStatus(id).catch(() => undefined);
   const seq = status?.next == null ? undefined : status.next - 1;
   return { seq, epoch: status?.epoch ?? undefined };
@@ -67,50 +69,50 @@ export function SendTestMessage({
   workflow,
   entry,
   title = text.title,
-  isNext = false,
-  first,
+  autoFocus = false,
+  initialBody,
   onSent,
 }: {
   workflow: Workflow;
   entry: EntryPoint;
   title?: string;
   /** Whether this is the user's next action and should receive focus. */
-  isNext?: boolean;
+  autoFocus?: boolean;
   /** The initial message body. */
-  first?: string;
+  initialBody?: string;
   /** Called for each accepted message. */
   onSent?: (body: string) => void;
 }) {
   const { id } = workflow;
-  const [body, setBody] = useState(first ?? (() => sampleBody(entry)));
+  const [body, setBody] = useState(initialBody ?? (() => sampleBody(entry)));
   const [secret, setSecret] = useState("");
   const client = useQueryClient();
   const { data: address, error } = useQuery(addressQuery(entry.source));
   const send = useMutation({
-    mutationFn: async (): Promise<{ accepted: TracedMessage } | { refused: unknown }> => {
+    mutationFn: async (): Promise<{ accepted: TracedMessage } | { rejected: unknown }> => {
       // A source also returns 401 for a wrong secret, which does not mean that the session expired.
       try {
         const sourceAddress = await client.query(addressQuery(entry.source));
         const message = messageOf(entry, await sendTest(entry, sourceAddress, body, secret), body);
         onSent?.(body);
-        return { accepted: { message, entered: message, place: await logEndPosition(id) } };
-      } catch (refused) {
-        return { refused };
+        return { accepted: { message, original: message, position: await logEndPosition(id) } };
+      } catch (rejected) {
+        return { rejected };
       }
     },
   });
   const origin = address && originOf(address, window.location);
-  const apart = address && listenerAddress(address, window.location);
+  const listener = address && listenerAddress(address, window.location);
   const isGrpc = entry.type === "grpc";
   const can = useCan();
   const isDenied = address !== undefined && needsNode(entry, address) && !can("publishToSource");
-  const shell = isGrpc
-    ? apart && { label: text.grpcurl, value: grpcurlLine(entry, apart, body) }
+  const command = isGrpc
+    ? listener && { label: text.grpcurl, value: grpcurlLine(entry, listener, body) }
     : origin && { label: text.curl, value: curlLine(entry, origin, body) };
   return (
     <Stack component="section" gap="xs" aria-label={title} maw={900}>
       <Title order={2}>{title}</Title>
-      <Copied
+      <CopyableCode
         label={isGrpc ? text.path : text.url}
         value={isGrpc ? entry.path : (origin ?? "") + entry.path}
       />
@@ -125,7 +127,7 @@ export function SendTestMessage({
         onChange={(event) => setBody(event.currentTarget.value)}
         styles={{ input: { fontFamily: "var(--mantine-font-family-monospace)", fontSize: 13 } }}
       />
-      {entry.guarded && (
+      {entry.requiresSecret && (
         <PasswordInput
           label={text.secret}
           description={text.secretHint}
@@ -135,26 +137,31 @@ export function SendTestMessage({
         />
       )}
       {!workflow.active && <Text size="sm">{text.stopped}</Text>}
-      {address && !shell && <Text size="sm">{text.noPort}</Text>}
+      {address && !command && <Text size="sm">{text.noPort}</Text>}
       {isDenied && <Text size="sm">{text.denied}</Text>}
       <Group align="flex-start">
-        <Button autoFocus={isNext} loading={send.isPending} disabled={isDenied} onClick={() => send.mutate()}>
+        <Button
+          autoFocus={autoFocus}
+          loading={send.isPending}
+          disabled={isDenied}
+          onClick={() => send.mutate()}
+        >
           {text.send}
         </Button>
-        {shell && (
+        {command && (
           <details style={{ flex: 1, minWidth: 0 }}>
-            <summary>{shell.label}</summary>
-            <Copied {...shell} />
+            <summary>{command.label}</summary>
+            <CopyableCode {...command} />
           </details>
         )}
       </Group>
-      {send.data && "refused" in send.data && <ErrorAlert error={send.data.refused} />}
+      {send.data && "rejected" in send.data && <ErrorAlert error={send.data.rejected} />}
       {send.data && "accepted" in send.data && <Accepted id={id} sent={send.data.accepted} />}
     </Stack>
   );
 }
 
-function Copied({ label, value }: { label: string; value: string }) {
+function CopyableCode({ label, value }: { label: string; value: string }) {
   return (
     <div>
       <Text size="sm" fw={500}>
@@ -185,7 +192,7 @@ function Copied({ label, value }: { label: string; value: string }) {
 
 /** Shows that a message was accepted and, separately, its delivery status at each sink. */
 function Accepted({ id, sent }: { id: string; sent: TracedMessage }) {
-  const { known } = useMessageTrace(id, sent);
+  const { deliveries } = useMessageTrace(id, sent);
   return (
     <Alert
       color="teal"
@@ -194,7 +201,7 @@ function Accepted({ id, sent }: { id: string; sent: TracedMessage }) {
       title={text.accepted(sent.message.id)}
       data-testid="accepted"
     >
-      <Deliveries id={id} known={known} />
+      <Deliveries id={id} deliveries={deliveries} />
     </Alert>
   );
 }

@@ -24,11 +24,11 @@ const text = workflowText.versions;
 /** The version history, with diffs and rollback. */
 export function Versions({
   loaded,
-  runs,
+  liveVersion,
   search,
 }: {
   loaded: LoadedWorkflow;
-  runs: number | null | undefined;
+  liveVersion: number | null | undefined;
   search: WorkflowSearch;
 }) {
   const { id, version: saved } = loaded.view;
@@ -48,11 +48,11 @@ export function Versions({
       {({ data }) => {
         const versions = data.toSorted((a, b) => b.version - a.version);
         const to = search.to ?? saved;
-        const from = search.from ?? versions.find((each) => each.version < to)?.version ?? to;
+        const from = search.from ?? versions.find((version) => version.version < to)?.version ?? to;
         const row = (version: Version) => ({
           version,
           saved: version.version === saved,
-          runs: version.version === runs,
+          isLive: version.version === liveVersion,
           onCompare: () => compare(version.version, saved),
           onRollBack: () => setPendingRollback({ version: version.version, etag: loaded.etag, saved }),
         });
@@ -62,43 +62,43 @@ export function Versions({
               <Table.Thead>
                 <Table.Tr>
                   <Table.Th>{text.version}</Table.Th>
-                  <Table.Th>{text.at}</Table.Th>
+                  <Table.Th>{text.savedAt}</Table.Th>
                   <Table.Th>{text.author}</Table.Th>
                   <Table.Th>{text.message}</Table.Th>
                   <Table.Th />
                 </Table.Tr>
               </Table.Thead>
               <Table.Tbody>
-                {versions.map((each) => (
-                  <Table.Tr key={each.version}>
+                {versions.map((version) => (
+                  <Table.Tr key={version.version}>
                     <Table.Td>
-                      <Marks {...row(each)} />
+                      <VersionBadges {...row(version)} />
                     </Table.Td>
                     <Table.Td style={{ whiteSpace: "nowrap" }}>
-                      <Ago ms={each.saved_at} />
+                      <Ago ms={version.saved_at} />
                     </Table.Td>
-                    <Table.Td>{each.author}</Table.Td>
-                    <Table.Td style={{ overflowWrap: "anywhere" }}>{each.message || "–"}</Table.Td>
+                    <Table.Td>{version.author}</Table.Td>
+                    <Table.Td style={{ overflowWrap: "anywhere" }}>{version.message || "–"}</Table.Td>
                     <Table.Td>
-                      <VersionActions {...row(each)} />
+                      <VersionActions {...row(version)} />
                     </Table.Td>
                   </Table.Tr>
                 ))}
               </Table.Tbody>
             </Table>
             <Stack gap="xs" hiddenFrom="sm">
-              {versions.map((each) => (
-                <Card key={each.version} withBorder p="sm">
+              {versions.map((version) => (
+                <Card key={version.version} withBorder p="sm">
                   <Group justify="space-between">
-                    <Marks {...row(each)} />
+                    <VersionBadges {...row(version)} />
                     <Text size="sm">
-                      {each.author}, <Ago ms={each.saved_at} />
+                      {version.author}, <Ago ms={version.saved_at} />
                     </Text>
                   </Group>
                   <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-                    {each.message || "–"}
+                    {version.message || "–"}
                   </Text>
-                  <VersionActions {...row(each)} />
+                  <VersionActions {...row(version)} />
                 </Card>
               ))}
             </Stack>
@@ -121,12 +121,12 @@ export function Versions({
 interface RowProps {
   version: Version;
   saved: boolean;
-  runs: boolean;
+  isLive: boolean;
   onCompare: () => void;
   onRollBack: () => void;
 }
 
-function Marks({ version, saved, runs }: RowProps) {
+function VersionBadges({ version, saved, isLive }: RowProps) {
   return (
     <Group gap={6}>
       <Text fw={600} size="sm">
@@ -137,7 +137,7 @@ function Marks({ version, saved, runs }: RowProps) {
           {text.saved}
         </Badge>
       )}
-      {runs && (
+      {isLive && (
         <Badge variant="outline" size="sm" tt="none" leftSection={<span aria-hidden>●</span>}>
           {text.live}
         </Badge>
@@ -184,7 +184,10 @@ function Compare({
   to: number;
   onChange: (from: number, to: number) => void;
 }) {
-  const choices = versions.map((each) => ({ value: String(each.version), label: `v${each.version}` }));
+  const choices = versions.map((version) => ({
+    value: String(version.version),
+    label: `v${version.version}`,
+  }));
   return (
     <section aria-label={text.diff}>
       <Title order={2} mb="xs">
@@ -204,12 +207,12 @@ function Compare({
           onChange={(event) => onChange(from, Number(event.currentTarget.value))}
         />
       </Group>
-      <Between id={id} from={from} to={to} />
+      <VersionDiff id={id} from={from} to={to} />
     </section>
   );
 }
 
-function Between({ id, from, to }: { id: string; from: number; to: number }) {
+function VersionDiff({ id, from, to }: { id: string; from: number; to: number }) {
   const before = useQuery(versionQuery(id, from));
   const after = useQuery(versionQuery(id, to));
   return (
@@ -240,7 +243,7 @@ function RollBack({
   onClose: () => void;
 }) {
   const client = useQueryClient();
-  const back = useMutation({
+  const rollback = useMutation({
     mutationFn: () => rollBack(id, version, etag),
     onSuccess: () => {
       notifications.show({ message: text.done(version) });
@@ -253,16 +256,16 @@ function RollBack({
         client.invalidateQueries({ queryKey: ["workflows"] }),
       ]),
   });
-  const stale = back.error != null && asProblem(back.error).isConflict;
+  const stale = rollback.error != null && asProblem(rollback.error).isConflict;
   return (
     <Confirm
       size="lg"
       title={text.title(id, version)}
       submit={text.rollback}
-      pending={back.isPending}
+      pending={rollback.isPending}
       blocked={stale}
-      error={stale ? undefined : back.error}
-      onConfirm={() => back.mutate()}
+      error={stale ? undefined : rollback.error}
+      onConfirm={() => rollback.mutate()}
       onClose={onClose}
     >
       {stale && (
@@ -272,7 +275,7 @@ function RollBack({
       )}
       <Text size="sm">{text.text(version, saved + 1)}</Text>
       <Box>
-        <Between id={id} from={saved} to={version} />
+        <VersionDiff id={id} from={saved} to={version} />
       </Box>
       {active && <Text size="sm">{text.running}</Text>}
     </Confirm>

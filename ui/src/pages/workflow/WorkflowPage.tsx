@@ -38,15 +38,17 @@ export function WorkflowPage() {
   return (
     <Page
       title={id}
-      also={name === id ? "" : name}
+      subtitle={name === id ? "" : name}
       actions={query.data && <Actions workflow={query.data.view} />}
     >
-      <Loaded query={query}>{(loaded) => <Whole key={id} loaded={loaded} search={search} />}</Loaded>
+      <Loaded query={query}>
+        {(loaded) => <WorkflowDetails key={id} loaded={loaded} search={search} />}
+      </Loaded>
     </Page>
   );
 }
 
-function Whole({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
+function WorkflowDetails({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
   const { id, status } = loaded.view;
   const navigate = useNavigate();
   const graph = useMemo(() => graphOf(loaded.document), [loaded.document]);
@@ -68,15 +70,15 @@ function Whole({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
       <Tabs
         value={tab}
         onChange={(next) => {
-          const found = TABS.find((each) => each === next);
-          if (found) show(found);
+          const nextTab = TABS.find((tab) => tab === next);
+          if (nextTab) show(nextTab);
         }}
         keepMounted={false}
       >
         <Tabs.List mb="md">
-          {TABS.map((each) => (
-            <Tabs.Tab key={each} value={each}>
-              {text.tab[each]}
+          {TABS.map((tab) => (
+            <Tabs.Tab key={tab} value={tab}>
+              {text.tab[tab]}
             </Tabs.Tab>
           ))}
         </Tabs.List>
@@ -93,7 +95,7 @@ function Whole({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
         </Tabs.Panel>
         <Tabs.Panel value="versions">
           <Suspense fallback={<Loading />}>
-            <Versions loaded={loaded} runs={liveVersion ?? status?.version} search={search} />
+            <Versions loaded={loaded} liveVersion={liveVersion ?? status?.version} search={search} />
           </Suspense>
         </Tabs.Panel>
         <Tabs.Panel value="text">

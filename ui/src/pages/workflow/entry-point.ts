@@ -15,7 +15,7 @@ export interface EntryPoint {
   readonly path: string;
   readonly idHeader: string;
   /** Whether requests must be authenticated with a secret. */
-  readonly guarded: boolean;
+  readonly requiresSecret: boolean;
 }
 
 /** The default path of a gRPC source. */
@@ -34,7 +34,7 @@ export function entryPoint(source: JsonObject): EntryPoint | undefined {
     name,
     path: (type === "grpc" ? "/" : PREFIXES[type]) + name,
     idHeader: scalar(member(config, "id_header")) || "Idempotency-Key",
-    guarded: secret != null && secret !== "",
+    requiresSecret: secret != null && secret !== "",
   };
 }
 
@@ -48,14 +48,14 @@ interface PageLocation {
 }
 
 /** The host and port of a source that has its own listener. */
-export function listenerAddress({ host, port }: Address, here: PageLocation): string | undefined {
-  return port == null ? undefined : `${host ?? here.hostname}:${port}`;
+export function listenerAddress({ host, port }: Address, location: PageLocation): string | undefined {
+  return port == null ? undefined : `${host ?? location.hostname}:${port}`;
 }
 
 /** The URL origin of a webhook or GraphQL source. */
-export function originOf(address: Address, here: PageLocation): string {
-  const apart = listenerAddress(address, here);
-  return apart === undefined ? here.origin : `${here.protocol}//${apart}`;
+export function originOf(address: Address, location: PageLocation): string {
+  const listener = listenerAddress(address, location);
+  return listener === undefined ? location.origin : `${location.protocol}//${listener}`;
 }
 
 /**
@@ -63,7 +63,7 @@ export function originOf(address: Address, here: PageLocation): string {
  * only in a secure context.
  */
 export function needsNode(entry: EntryPoint, { port }: Address): boolean {
-  const signs = entry.guarded && entry.type === "webhook";
+  const signs = entry.requiresSecret && entry.type === "webhook";
   return entry.type === "grpc" || port != null || (signs && !window.isSecureContext);
 }
 
@@ -79,7 +79,7 @@ const quoted = (text: string) => `'${text.replaceAll("'", "'\\''")}'`;
 /** The equivalent curl command. Secrets appear only as variable names. */
 export function curlLine(entry: EntryPoint, origin: string, body: string): string {
   const parts = [
-    ...(entry.guarded && entry.type === "webhook"
+    ...(entry.requiresSecret && entry.type === "webhook"
       ? [
           `BODY=${quoted(body)}; SIGNATURE=$(printf %s "$BODY" | openssl dgst -sha256 -hmac "$SECRET" -r | cut -d' ' -f1);`,
         ]
@@ -87,10 +87,10 @@ export function curlLine(entry: EntryPoint, origin: string, body: string): strin
     `curl -X POST ${quoted(origin + entry.path)}`,
     "-H 'Content-Type: application/json'",
   ];
-  if (entry.guarded && entry.type === "webhook") {
+  if (entry.requiresSecret && entry.type === "webhook") {
     parts.push('-H "X-Hub-Signature-256: sha256=$SIGNATURE" -d "$BODY"');
   } else {
-    if (entry.guarded) parts.push('-H "X-API-Key: $SECRET"');
+    if (entry.requiresSecret) parts.push('-H "X-API-Key: $SECRET"');
     parts.push(`-d ${quoted(body)}`);
   }
   return parts.join(" ");
@@ -102,7 +102,7 @@ export function grpcurlLine(entry: EntryPoint, address: string, body: string): s
   const request = JSON.stringify({ path: entry.path, payload: btoa(bytes.join("")) });
   return [
     "grpcurl -plaintext",
-    ...(entry.guarded ? ['-H "x-api-key: $SECRET"'] : []),
+    ...(entry.requiresSecret ? ['-H "x-api-key: $SECRET"'] : []),
     `-d ${quoted(request)}`,
     quoted(address),
     "hermod.source.grpc.v1.SourceService/Publish",
@@ -111,8 +111,8 @@ export function grpcurlLine(entry: EntryPoint, address: string, body: string): s
 
 async function signature(secret: string, body: string): Promise<string> {
   const bytes = new TextEncoder();
-  const use = { name: "HMAC", hash: "SHA-256" };
-  const key = await crypto.subtle.importKey("raw", bytes.encode(secret), use, false, ["sign"]);
+  const algorithm = { name: "HMAC", hash: "SHA-256" };
+  const key = await crypto.subtle.importKey("raw", bytes.encode(secret), algorithm, false, ["sign"]);
   const signed = new Uint8Array(await crypto.subtle.sign("HMAC", key, bytes.encode(body)));
   return Array.from(signed, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
@@ -125,24 +125,24 @@ export async function sendTest(
   secret: string,
 ): Promise<string> {
   if (needsNode(entry, address)) {
-    const proof = entry.type === "webhook" ? { secret } : { api_key: secret };
-    return (await publish(entry.source, { payload: body, ...proof })).id;
+    const credentials = entry.type === "webhook" ? { secret } : { api_key: secret };
+    return (await publish(entry.source, { payload: body, ...credentials })).id;
   }
   const headers = new Headers({ "Content-Type": "application/json" });
   const generatedId = `test-${Date.now()}-${Math.random().toString(36).slice(2, 8)}`;
   headers.set(entry.idHeader, generatedId);
-  if (entry.guarded && entry.type === "webhook") {
+  if (entry.requiresSecret && entry.type === "webhook") {
     headers.set("X-Hub-Signature-256", `sha256=${await signature(secret, body)}`);
-  } else if (entry.guarded) headers.set("X-API-Key", secret);
+  } else if (entry.requiresSecret) headers.set("X-API-Key", secret);
   let response: Response;
   try {
     response = await fetch(entry.path, { method: "POST", headers, body, credentials: "omit" });
   } catch {
     throw Problem.unreachable();
   }
-  const answer = (await response.json().catch(() => ({}))) as unknown;
-  if (!response.ok) throw new Problem(response.status, refused(answer));
-  return acceptedId(answer) ?? generatedId;
+  const json = (await response.json().catch(() => ({}))) as unknown;
+  if (!response.ok) throw new Problem(response.status, parseErrorBody(json));
+  return acceptedId(json) ?? generatedId;
 }
 
 interface GraphqlError {
@@ -150,17 +150,17 @@ interface GraphqlError {
 }
 
 /** Parses an error response: a problem document or a GraphQL error. */
-function refused(answer: unknown): Partial<ProblemBody> {
-  const [first] = (answer as GraphqlError).errors ?? [];
-  if (first?.message === undefined) return answer as Partial<ProblemBody>;
+function parseErrorBody(json: unknown): Partial<ProblemBody> {
+  const [first] = (json as GraphqlError).errors ?? [];
+  if (first?.message === undefined) return json as Partial<ProblemBody>;
   const { code = "", hint = "" } = first.extensions ?? {};
   return { detail: first.message, code, hint };
 }
 
-function acceptedId(answer: unknown): string | undefined {
-  const { id, data } = answer as { id?: unknown; data?: { id?: unknown } };
-  const found = id ?? data?.id;
-  return typeof found === "string" ? found : undefined;
+function acceptedId(json: unknown): string | undefined {
+  const { id, data } = json as { id?: unknown; data?: { id?: unknown } };
+  const accepted = id ?? data?.id;
+  return typeof accepted === "string" ? accepted : undefined;
 }
 
 /** The message that the source creates from a body sent by `sendTest`. */

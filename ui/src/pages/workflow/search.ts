@@ -31,9 +31,9 @@ const positive = (value: unknown): number | undefined => {
 
 /** Parses the URL state, ignoring invalid values. */
 export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSearch {
-  const tab = TABS.find((each) => each === search["tab"] && each !== "live");
+  const tab = TABS.find((tab) => tab === search["tab"] && tab !== "live");
   const [from, to, since, until] = ["from", "to", "since", "until"].map((name) => positive(search[name]));
-  const view = (["picture", "table"] as const).find((each) => each === search["view"]);
+  const view = (["picture", "table"] as const).find((item) => item === search["view"]);
   const { journey, ...rest } = {
     ...stringParam(search, "node"),
     ...stringParam(search, "edge"),
@@ -50,12 +50,12 @@ export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSea
     ...(since === undefined ? {} : { since }),
     ...(until === undefined ? {} : { until }),
     ...(view ? { view } : {}),
-    ...(journey !== undefined && letterOf(journey) ? { journey } : {}),
+    ...(journey !== undefined && parseDeadLetterRef(journey) ? { journey } : {}),
   };
 }
 
 /** Parses a traced dead letter. The node name may contain colons, but the number cannot. */
-export function letterOf(journey: string): { node: string; seq: number } | undefined {
+export function parseDeadLetterRef(journey: string): { node: string; seq: number } | undefined {
   const [, node, seq] = /^(.+):(\d+)$/.exec(journey) ?? [];
   return node === undefined ? undefined : { node, seq: Number(seq) };
 }

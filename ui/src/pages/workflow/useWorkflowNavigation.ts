@@ -6,14 +6,14 @@ import type { WorkflowSearch } from "./search";
 export function useWorkflowNavigation(id: string) {
   const navigate = useNavigate({ from: "/workflows/$id" });
   return useMemo(() => {
-    const go = (search: (before: WorkflowSearch) => WorkflowSearch, replace: boolean) =>
+    const updateSearch = (search: (before: WorkflowSearch) => WorkflowSearch, replace: boolean) =>
       void navigate({ params: { id }, search, replace, resetScroll: false });
     return {
       /** Opens or closes the side panel, adding a history entry. */
       open: (element: Pick<WorkflowSearch, "node" | "edge">) =>
-        go(({ view }) => ({ ...(view ? { view } : {}), ...element }), false),
+        updateSearch(({ view }) => ({ ...(view ? { view } : {}), ...element }), false),
       /** Changes how the current content is shown. */
-      change: (search: (before: WorkflowSearch) => WorkflowSearch) => go(search, true),
+      change: (search: (before: WorkflowSearch) => WorkflowSearch) => updateSearch(search, true),
     };
   }, [navigate, id]);
 }

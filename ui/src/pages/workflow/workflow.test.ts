@@ -23,7 +23,7 @@ test("omits server-generated fields and keeps exact numbers (D13)", () => {
 });
 
 /** Mocks the server with a sequence of responses. */
-function answers(...all: [status: number, body: string, etag?: string][]) {
+function responses(...all: [status: number, body: string, etag?: string][]) {
   const requests: { method: string; etag: string | null; body: string }[] = [];
   vi.stubGlobal("fetch", async (request: Request) => {
     requests.push({
@@ -41,29 +41,29 @@ const stale = '{"status": 412, "detail": "changed"}';
 const edit = { id: "w", text: '{"mine": 1}', etag: '"1"', message: "" };
 
 test("a conflicting save is rejected and overwrites nothing (D2)", async () => {
-  const requests = answers([412, stale], [200, '{"id": "w", "theirs": 1}', '"2"']);
+  const requests = responses([412, stale], [200, '{"id": "w", "theirs": 1}', '"2"']);
   const base = parseWorkflow('{"id": "w"}', '"1"').text;
   await expect(saveEdit({ ...edit, base })).rejects.toMatchObject({ status: 412 });
-  expect(requests.map((each) => each.method)).toEqual(["PUT", "GET"]);
+  expect(requests.map((request) => request.method)).toEqual(["PUT", "GET"]);
   expect(requests[0]?.etag).toBe('"1"');
 });
 
 test("a concurrent start is not a conflict, and the edit uses its revision (D3)", async () => {
   const started = '{"id": "w", "active": true, "changed_by": "bob"}';
-  const requests = answers([412, stale], [200, started, '"2"'], [200, '{"id": "w", "mine": 1}', '"3"']);
+  const requests = responses([412, stale], [200, started, '"2"'], [200, '{"id": "w", "mine": 1}', '"3"']);
   const base = parseWorkflow('{"id": "w", "active": false, "changed_by": "ann"}', '"1"').text;
   expect((await saveEdit({ ...edit, base })).etag).toBe('"3"');
-  expect(requests.map((each) => each.etag)).toEqual(['"1"', null, '"2"']);
+  expect(requests.map((request) => request.etag)).toEqual(['"1"', null, '"2"']);
   expect(requests[2]?.body).toBe('{"mine": 1}');
 });
 
 test("reads the endpoint from the source and keeps secrets out of the curl command (D12)", () => {
   const open = entryPoint(read('{"type": "webhook", "config": {"path": "orders"}}'));
-  expect(open).toMatchObject({ path: "/api/webhooks/orders", guarded: false });
-  const shut = entryPoint(
+  expect(open).toMatchObject({ path: "/api/webhooks/orders", requiresSecret: false });
+  const closed = entryPoint(
     read('{"type": "graphql", "config": {"path": "o", "api_key": {"$secret": "set"}}}'),
   );
-  expect(shut && curlLine(shut, "http://h", "it's")).toBe(
+  expect(closed && curlLine(closed, "http://h", "it's")).toBe(
     `curl -X POST 'http://h/api/graphql/o' -H 'Content-Type: application/json' -H "X-API-Key: $SECRET" -d 'it'\\''s'`,
   );
   expect(entryPoint(read('{"type": "generator", "config": {}}'))).toBeUndefined();
@@ -77,9 +77,9 @@ test("a gRPC source has a default path, and its command includes the message byt
 });
 
 test("shows the dedicated ingress address", () => {
-  const here = new URL("https://hermod.example:8443");
+  const location = new URL("https://hermod.example:8443");
   const listeners = [{}, { port: 8090 }, { port: 8090, host: "[fd00::1]" }];
-  expect(listeners.map((address) => originOf(address, here))).toEqual([
+  expect(listeners.map((address) => originOf(address, location))).toEqual([
     "https://hermod.example:8443",
     "https://hermod.example:8090",
     "https://[fd00::1]:8090",

@@ -11,8 +11,8 @@ const text = workflowText.delete;
 
 /** Parses the undelivered counts from a delete error; `undefined` for other errors. */
 export function undeliveredCounts(detail: string): { messages: number; dead: number } | undefined {
-  const found = /still has (\d+) buffered messages and (\d+) dead letters/.exec(detail);
-  return found ? { messages: Number(found[1]), dead: Number(found[2]) } : undefined;
+  const match = /still has (\d+) buffered messages and (\d+) dead letters/.exec(detail);
+  return match ? { messages: Number(match[1]), dead: Number(match[2]) } : undefined;
 }
 
 /**
@@ -55,7 +55,7 @@ export function DeleteDialog({
       {workflow.active && <Text size="sm">{text.running}</Text>}
       {undelivered && (
         <Text size="sm" fw={600} role="alert">
-          {text.holds(undelivered.messages, undelivered.dead)}
+          {text.undelivered(undelivered.messages, undelivered.dead)}
         </Text>
       )}
     </Confirm>

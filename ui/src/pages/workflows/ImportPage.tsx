@@ -21,12 +21,12 @@ export function ImportPage() {
   const [draft, setDraft] = useDraft<string>("workflows/import");
   const value = draft?.value ?? "";
   const [replace, setReplace] = useState(false);
-  const [broken, setBroken] = useState<string>();
+  const [jsonError, setJsonError] = useState<string>();
   const can = useCan()("importBundle");
   const client = useQueryClient();
   const navigate = useNavigate();
   const check = useMutation({ mutationFn: () => validateBundle(value) });
-  const take = useMutation({
+  const importMutation = useMutation({
     mutationFn: () => importBundle(value, replace),
     onSuccess: async ({ id }) => {
       setDraft(undefined);
@@ -40,19 +40,19 @@ export function ImportPage() {
   const write = (next: string) => {
     setDraft({ value: next, base: "", etag: "" });
     check.reset();
-    take.reset();
-    setBroken(undefined);
+    importMutation.reset();
+    setJsonError(undefined);
   };
-  const unlessBroken = (run: () => void) => () => {
+  const ifValidJson = (run: () => void) => () => {
     check.reset();
-    take.reset();
+    importMutation.reset();
     const error = syntaxError(value);
-    setBroken(error && `${text.syntax}: ${error}`);
+    setJsonError(error && `${text.syntax}: ${error}`);
     if (error === undefined) run();
   };
-  const failed = take.error ?? check.error;
-  const found = failed ? asProblem(failed).at : (check.data?.problems ?? []);
-  const good = check.data?.valid === true;
+  const failed = importMutation.error ?? check.error;
+  const problems = failed ? asProblem(failed).errors : (check.data?.problems ?? []);
+  const isValid = check.data?.valid === true;
   return (
     <Page title={text.title}>
       <Stack gap="md" maw={900}>
@@ -77,14 +77,14 @@ export function ImportPage() {
           value={value}
           onChange={write}
           readOnly={!can}
-          error={broken}
-          title={good ? text.warnings : text.problems}
-          problems={found}
+          error={jsonError}
+          title={isValid ? text.warnings : text.problems}
+          problems={problems}
         />
-        {good && found.length === 0 && (
-          <Alert color="teal" role="status" icon={<IconCheck />} title={text.fine} />
+        {isValid && problems.length === 0 && (
+          <Alert color="teal" role="status" icon={<IconCheck />} title={text.valid} />
         )}
-        {failed && found.length === 0 && <ErrorAlert error={failed} />}
+        {failed && problems.length === 0 && <ErrorAlert error={failed} />}
         <Checkbox
           label={text.replace}
           checked={replace}
@@ -94,16 +94,16 @@ export function ImportPage() {
         <Group gap="xs">
           <ActionButton
             operation="importBundle"
-            loading={take.isPending}
-            onClick={unlessBroken(() => take.mutate())}
+            loading={importMutation.isPending}
+            onClick={ifValidJson(() => importMutation.mutate())}
           >
-            {text.go}
+            {text.submit}
           </ActionButton>
           <ActionButton
             operation="validateBundle"
             variant="default"
             loading={check.isPending}
-            onClick={unlessBroken(() => check.mutate())}
+            onClick={ifValidJson(() => check.mutate())}
           >
             {text.check}
           </ActionButton>

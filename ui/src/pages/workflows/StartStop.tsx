@@ -70,7 +70,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
           {active && !workflow.draining && (
             <Checkbox
               label={workflowText.stop.drain}
-              description={workflowText.stop.drains}
+              description={workflowText.stop.drainHint}
               checked={drain}
               onChange={(event) => setDrain(event.currentTarget.checked)}
             />
@@ -99,7 +99,7 @@ function ResumeButton({ id, size }: { id: string; size: string }) {
         loading={start.isPending}
         onClick={() => start.mutate()}
       >
-        {workflowText.stop.goOn}
+        {workflowText.stop.resume}
       </ActionButton>
       {start.error && <ErrorAlert error={start.error} />}
     </>

@@ -12,14 +12,14 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
-import { BRANCHES } from "./branches";
+import { BRANCHING_TEMPLATES } from "./branches";
 import { TEMPLATES, type Template } from "./catalog";
 import { WIZARD_TEMPLATES, type WizardTemplate } from "./wizard/templates";
 
 const text = workflowText.template;
 
 /** All templates, simplest first. */
-export const GALLERY = [...TEMPLATES, ...WIZARD_TEMPLATES, ...BRANCHES];
+export const GALLERY = [...TEMPLATES, ...WIZARD_TEMPLATES, ...BRANCHING_TEMPLATES];
 
 /** The template gallery, including the option to start from scratch. */
 export function Templates({ onChoose }: { onChoose: (template: Template | WizardTemplate) => void }) {
@@ -42,14 +42,14 @@ export function Templates({ onChoose }: { onChoose: (template: Template | Wizard
       </Text>
       {!can && (
         <Text size="xs" c="dimmed">
-          {base.state.needs("Editor")}
+          {base.state.requiresRole("Editor")}
         </Text>
       )}
     </Card>
   );
   return (
     <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} w="100%" maw={1080}>
-      {GALLERY.map((each) => card(each.key, each.title, each.hint, () => onChoose(each)))}
+      {GALLERY.map((item) => card(item.key, item.title, item.hint, () => onChoose(item)))}
       {card(
         "scratch",
         workflowText.scratch,
@@ -73,27 +73,27 @@ export function TemplateDialog({
   const client = useQueryClient();
   const navigate = useNavigate();
   const [name, setName] = useState(() => freeId(taken, template.name));
-  const [typed, setTyped] = useState<string>();
+  const [inputText, setInputText] = useState<string>();
   const id = idOf(name) || template.name;
-  const value = typed ?? template.field?.initial(id) ?? "";
-  const make = useMutation({
+  const value = inputText ?? template.field?.initial(id) ?? "";
+  const create = useMutation({
     mutationFn: async () => {
       await importBundle(JSON.stringify(template.bundle({ id, name: name.trim() || id }, value)), false);
       try {
         await startWorkflow(id);
-        return { id, refused: undefined };
+        return { id, startError: undefined };
       } catch (error) {
-        return { id, refused: asProblem(error) };
+        return { id, startError: asProblem(error) };
       }
     },
     onSuccess: async (result) => {
       await client.invalidateQueries({ queryKey: ["workflows"] });
-      if (result.refused) return;
-      notifications.show({ message: text.made(result.id) });
+      if (result.startError) return;
+      notifications.show({ message: text.created(result.id) });
       await navigate({ to: "/workflows/$id", params: { id: result.id } });
     },
   });
-  const result = make.data;
+  const result = create.data;
   return (
     <Modal
       opened
@@ -104,7 +104,7 @@ export function TemplateDialog({
       <form
         onSubmit={(event) => {
           event.preventDefault();
-          make.mutate();
+          create.mutate();
         }}
       >
         <Stack gap="sm">
@@ -127,11 +127,11 @@ export function TemplateDialog({
               data-autofocus={value === "" || undefined}
               autoComplete="off"
               value={value}
-              onChange={(event) => setTyped(event.currentTarget.value)}
+              onChange={(event) => setInputText(event.currentTarget.value)}
             />
           )}
-          {make.error && <ErrorAlert error={make.error} />}
-          {result?.refused && (
+          {create.error && <ErrorAlert error={create.error} />}
+          {result?.startError && (
             <>
               <Text size="sm">
                 {text.notStarted(result.id)}{" "}
@@ -139,7 +139,7 @@ export function TemplateDialog({
                   {text.open}
                 </LinkAnchor>
               </Text>
-              <ErrorAlert error={result.refused} />
+              <ErrorAlert error={result.startError} />
             </>
           )}
           <Group justify="flex-end" gap="xs">
@@ -147,8 +147,8 @@ export function TemplateDialog({
               {base.action.cancel}
             </Button>
             {!result && (
-              <Button type="submit" loading={make.isPending}>
-                {text.go}
+              <Button type="submit" loading={create.isPending}>
+                {text.submit}
               </Button>
             )}
           </Group>

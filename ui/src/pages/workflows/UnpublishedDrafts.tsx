@@ -6,7 +6,7 @@ import { LinkAnchor } from "../../components/LinkAnchor";
 import { Ago } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
 
-const text = workflowText.begun;
+const text = workflowText.drafts;
 
 /** The current user's never-published drafts, which others cannot see. */
 export function UnpublishedDrafts() {

@@ -28,19 +28,19 @@ const nameOf = ({ workflow }: SummarizedWorkflow<Workflow>) => workflow.id;
 interface Props {
   workflows: readonly Workflow[];
   /** The active filters. */
-  within: FilterSearch;
-  picked: SelectedIds;
-  pick: (picked: SelectedIds) => void;
+  filters: FilterSearch;
+  selected: SelectedIds;
+  onSelect: (selected: SelectedIds) => void;
 }
 
 /** The rows of the list. */
-export function WorkflowRows({ workflows, within, picked, pick }: Props) {
+export function WorkflowRows({ workflows, filters, selected, onSelect }: Props) {
   const summarized = useSummarized(workflows);
   return (
     <StackTable
       label={base.nav.workflows}
       rows={summarized}
-      columns={[checkboxColumn({ nameOf, picked, pick }), names(within), ...COLUMNS]}
+      columns={[checkboxColumn({ idOf: nameOf, selected, onSelect }), nameColumn(filters), ...COLUMNS]}
       rowKey={nameOf}
     />
   );
@@ -48,12 +48,12 @@ export function WorkflowRows({ workflows, within, picked, pick }: Props) {
 
 const statusOf = ({ metrics, workflow }: SummarizedWorkflow<Workflow>) => metrics?.status ?? workflow.status;
 
-const names = (within: FilterSearch): Column<SummarizedWorkflow<Workflow>> => ({
+const nameColumn = (within: FilterSearch): Column<SummarizedWorkflow<Workflow>> => ({
   key: "id",
   label: text.column.id,
-  cell: (each) => (
-    <LabeledName kind="workflows" row={each.workflow} within={within}>
-      <Name {...each} />
+  cell: (item) => (
+    <LabeledName kind="workflows" row={item.workflow} filters={within}>
+      <Name {...item} />
     </LabeledName>
   ),
 });
@@ -63,7 +63,7 @@ const COLUMNS: readonly Column<SummarizedWorkflow<Workflow>>[] = [
     key: "version",
     label: text.column.version,
     width: 120,
-    cell: (each) => versionLabel(each.workflow.version, statusOf(each)?.version, each.workflow.active),
+    cell: (item) => versionLabel(item.workflow.version, statusOf(item)?.version, item.workflow.active),
   },
   {
     key: "owner",
@@ -74,23 +74,23 @@ const COLUMNS: readonly Column<SummarizedWorkflow<Workflow>>[] = [
   {
     key: "rate",
     label: text.column.rate,
-    end: true,
+    alignEnd: true,
     width: 90,
     cell: ({ metrics }) => rate(metrics?.inRate),
   },
   {
     key: "waiting",
-    label: text.column.waiting,
-    end: true,
+    label: text.column.backlog,
+    alignEnd: true,
     width: 90,
-    cell: (each) => {
-      const status = statusOf(each);
+    cell: (item) => {
+      const status = statusOf(item);
       return count(status ? waitingMessages(status) : null);
     },
   },
   {
     key: "changed",
-    label: text.column.changed,
+    label: text.column.updated,
     width: 130,
     cell: ({ workflow }) => (
       <>
@@ -106,8 +106,8 @@ const COLUMNS: readonly Column<SummarizedWorkflow<Workflow>>[] = [
   {
     key: "actions",
     label: text.column.actions,
-    quiet: true,
-    end: true,
+    hideHeader: true,
+    alignEnd: true,
     width: 120,
     cell: ({ workflow }) => <Actions workflow={workflow} />,
   },

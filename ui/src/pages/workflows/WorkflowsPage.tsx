@@ -28,10 +28,10 @@ export function WorkflowsPage() {
   const navigate = useNavigate();
   const query = useQuery(workflowPageQuery(pageOf(search)));
   const [template, setTemplate] = useState<Template | WizardTemplate>();
-  const taken = query.data?.data.map((each) => each.id) ?? [];
+  const taken = query.data?.data.map((item) => item.id) ?? [];
   const close = () => setTemplate(undefined);
-  const mayMake = useCan()("createWorkflow");
-  useHotkeys([["N", () => mayMake && void navigate({ to: "/workflows/-new" })]]);
+  const canCreate = useCan()("createWorkflow");
+  useHotkeys([["N", () => canCreate && void navigate({ to: "/workflows/-new" })]]);
   return (
     <Page
       title={base.nav.workflows}
@@ -53,12 +53,12 @@ export function WorkflowsPage() {
         search={search}
         query={query}
         bulkActions={BULK_ACTIONS}
-        rows={(rows, picked, pick) => (
-          <WorkflowRows workflows={rows} within={search} picked={picked} pick={pick} />
+        rows={(rows, selected, onSelect) => (
+          <WorkflowRows workflows={rows} filters={search} selected={selected} onSelect={onSelect} />
         )}
-        none={
-          <Empty title={base.state.none(text.one)} action={<Templates onChoose={setTemplate} />}>
-            {text.none}
+        emptyState={
+          <Empty title={base.state.none(text.singular)} action={<Templates onChoose={setTemplate} />}>
+            {text.emptyHint}
           </Empty>
         }
       >
@@ -105,9 +105,9 @@ function Create({ onChoose }: { onChoose: (template: Template | WizardTemplate) 
           </ActionItem>
           <Menu.Item onClick={() => setShown(true)}>{text.galleryOpen}</Menu.Item>
           <Menu.Divider />
-          {GALLERY.map((each) => (
-            <ActionItem key={each.key} operation="importBundle" onClick={() => onChoose(each)}>
-              {each.title}
+          {GALLERY.map((item) => (
+            <ActionItem key={item.key} operation="importBundle" onClick={() => onChoose(item)}>
+              {item.title}
             </ActionItem>
           ))}
         </Menu.Dropdown>

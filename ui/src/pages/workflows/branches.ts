@@ -6,26 +6,26 @@ const strings = workflowText.template;
 const field = { label: strings.webhookHttp.field, hint: strings.webhookHttp.fieldHint, initial: () => "" };
 
 /** A webhook-to-HTTP workflow with an extra file sink, whose role depends on the template. */
-function withFile(workflow: Named, url: string, use: string) {
+function withFile(workflow: Named, url: string, role: string) {
   const { id } = workflow;
   const created = bundle(
     workflow,
     { type: "webhook", config: { path: id } },
     { type: "http", config: { url } },
   );
-  const file = { id: `${id}-${use}`, type: "file", config: { filename: `data/${id}-${use}.ndjson` } };
+  const file = { id: `${id}-${role}`, type: "file", config: { filename: `data/${id}-${role}.ndjson` } };
   return { ...created, sinks: [...created.sinks, file], file: file.id };
 }
 
 /** Templates with a secondary route. */
-export const BRANCHES: readonly Template[] = [
+export const BRANCHING_TEMPLATES: readonly Template[] = [
   {
     key: "routing",
     ...strings.routing,
     name: "routing",
     field,
     bundle: (named, url) => {
-      const { file, workflow, ...ends } = withFile(named, url, "rest");
+      const { file, workflow, ...connections } = withFile(named, url, "rest");
       const conditions = [{ field: "total", operator: ">", value: "1000" }];
       const nodes = [
         ...workflow.nodes,
@@ -37,7 +37,7 @@ export const BRANCHES: readonly Template[] = [
         { id: "large-out", source_id: "large", target_id: "out", config: { label: "true" } },
         { id: "large-rest", source_id: "large", target_id: "rest", config: { label: "false" } },
       ];
-      return { workflow: { ...workflow, nodes, edges }, ...ends };
+      return { workflow: { ...workflow, nodes, edges }, ...connections };
     },
   },
   {
@@ -48,11 +48,11 @@ export const BRANCHES: readonly Template[] = [
     bundle: (named, url) => {
       const { file, workflow, sources, sinks } = withFile(named, url, "aside");
       const config = { primary_id: `${named.id}-out`, fallback_ids: [file] };
-      const either = { id: `${named.id}-either`, type: "failover", config };
+      const failover = { id: `${named.id}-either`, type: "failover", config };
       const nodes = workflow.nodes.map((node) =>
-        node.type === "sink" ? { ...node, ref_id: either.id } : node,
+        node.type === "sink" ? { ...node, ref_id: failover.id } : node,
       );
-      return { workflow: { ...workflow, nodes }, sources, sinks: [...sinks, either] };
+      return { workflow: { ...workflow, nodes }, sources, sinks: [...sinks, failover] };
     },
   },
   {
@@ -61,8 +61,8 @@ export const BRANCHES: readonly Template[] = [
     name: "with-dead-letters",
     field,
     bundle: (named, url) => {
-      const { file, workflow, ...ends } = withFile(named, url, "letters");
-      return { workflow: { ...workflow, dead_letter_sink_id: file }, ...ends };
+      const { file, workflow, ...connections } = withFile(named, url, "letters");
+      return { workflow: { ...workflow, dead_letter_sink_id: file }, ...connections };
     },
   },
 ];

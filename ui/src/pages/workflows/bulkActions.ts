@@ -6,29 +6,29 @@ import { bulkText } from "../../text/bulk";
 import { workflowText } from "../../text/workflows";
 import { undeliveredCounts } from "./DeleteDialog";
 
-const { effect, why } = workflowText.bulk;
+const { effect, reasons } = workflowText.bulk;
 
 /** Starts or stops a workflow unless it is already in that state, since the selection may be stale. */
-const switched = (id: string, on: boolean) =>
+const setActive = (id: string, on: boolean) =>
   attempt(async () => {
     const { view } = await readWorkflow(id);
     // A draining workflow can be resumed.
-    if (view.active === on && !view.draining) return skipped(on ? why.started : why.stopped);
+    if (view.active === on && !view.draining) return skipped(on ? reasons.started : reasons.stopped);
     await (on ? startWorkflow(id) : stopWorkflow(id));
     return DONE;
   });
 
-const holds = ({ status, message }: Problem) =>
-  status === 409 && undeliveredCounts(message) ? why.holds : undefined;
+const undeliveredReason = ({ status, message }: Problem) =>
+  status === 409 && undeliveredCounts(message) ? reasons.undelivered : undefined;
 
 /** Workflows with undelivered messages are skipped, because each needs its own confirmation. */
-const deleted = (id: string) =>
+const deleteOne = (id: string) =>
   attempt(async () => {
     const { view, etag } = await readWorkflow(id);
-    if (view.active) return skipped(why.runs);
+    if (view.active) return skipped(reasons.enabled);
     await deleteWorkflow(id, etag, false);
     return DONE;
-  }, holds);
+  }, undeliveredReason);
 
 /** Bulk actions for workflows. */
 export const BULK_ACTIONS: readonly BulkAction[] = [
@@ -36,19 +36,19 @@ export const BULK_ACTIONS: readonly BulkAction[] = [
     verb: bulkText.verb.start,
     operation: "startWorkflow",
     effect: effect.start,
-    act: (id) => switched(id, true),
+    run: (id) => setActive(id, true),
   },
   {
     verb: bulkText.verb.stop,
     operation: "stopWorkflow",
     effect: effect.stop,
-    act: (id) => switched(id, false),
+    run: (id) => setActive(id, false),
   },
   {
     verb: bulkText.verb.delete,
     operation: "deleteWorkflow",
     effect: effect.delete,
     danger: true,
-    act: deleted,
+    run: deleteOne,
   },
 ];

@@ -24,7 +24,7 @@ test("a template names its resources after the workflow and has a connected grap
 
 test("a wizard template uses the user's input, and database changes include their table", () => {
   for (const template of WIZARD_TEMPLATES.filter(({ key }) => key.startsWith("database"))) {
-    const [type = ""] = template.sink.kinds;
+    const [type = ""] = template.sink.types;
     const sink = withDefaults({ type }, template.sink, "mine");
     const source = { type: "postgres_cdc", config: { host: "db", tables: ["public.orders"] } };
     expect(wizardBundle({ id: "mine", name: "mine" }, source, sink)).toMatchObject({
@@ -39,7 +39,7 @@ test("a wizard template uses the user's input, and database changes include thei
 });
 
 test("prefilled settings can be removed", () => {
-  const choice = { kinds: ["postgres"], given: () => ({ table: "orders" }) };
+  const choice = { types: ["postgres"], defaults: () => ({ table: "orders" }) };
   expect(withDefaults({ type: "postgres" }, choice, "mine").config).toEqual({ table: "orders" });
   expect(withDefaults({ type: "postgres", config: {} }, choice, "mine").config).toEqual({});
 });

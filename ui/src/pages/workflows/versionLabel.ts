@@ -4,6 +4,6 @@ const text = workflowText.version;
 
 /** Describes the saved and live versions. */
 export function versionLabel(saved: number, liveVersion: number | null | undefined, active: boolean): string {
-  if (liveVersion == null || !active) return text.idle(saved);
-  return liveVersion === saved ? text.same(liveVersion) : text.other(liveVersion, saved);
+  if (liveVersion == null || !active) return text.savedOnly(saved);
+  return liveVersion === saved ? text.live(liveVersion) : text.liveAndSaved(liveVersion, saved);
 }

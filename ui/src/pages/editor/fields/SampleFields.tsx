@@ -4,10 +4,10 @@ import { fieldText as text } from "../../../text/canvasTools";
 import { insertField } from "./insertField";
 
 /** Maximum fields shown. The form's inputs autocomplete the rest. */
-const MOST = 40;
+const MAX_SHOWN = 40;
 
 /** Maximum characters shown per value. */
-const CHARS = 24;
+const MAX_CHARS = 24;
 
 /** Wraps a form with the sample message's fields. Clicking one inserts it into the form. */
 export function SampleFields({
@@ -28,7 +28,7 @@ export function SampleFields({
             {text.title}
           </Text>
           <Group gap={4}>
-            {[...fields].slice(0, MOST).map(([path, value]) => (
+            {[...fields].slice(0, MAX_SHOWN).map(([path, value]) => (
               <Button
                 key={path}
                 size="compact-sm"
@@ -41,7 +41,7 @@ export function SampleFields({
               >
                 {path}{" "}
                 <Text span size="xs" c="dimmed" ms={4}>
-                  {value.length > CHARS ? `${value.slice(0, CHARS)}…` : value}
+                  {value.length > MAX_CHARS ? `${value.slice(0, MAX_CHARS)}…` : value}
                 </Text>
               </Button>
             ))}

@@ -1,24 +1,24 @@
 import { parseExact, scalar } from "../../../format/exact";
-import { pathOf } from "../../../forms/suggest";
-import { write } from "./write";
+import { vrlPathOf } from "../../../forms/suggest";
+import { simulateInput } from "./write";
 
 /** Selects the inputs that accept a message field. */
-const TAKING = "[data-takes=field], [data-takes=name], [data-takes=literal], [data-takes=vrl]";
+const FIELD_INPUTS = "[data-takes=field], [data-takes=name], [data-takes=literal], [data-takes=vrl]";
 
 type Field = HTMLInputElement | HTMLTextAreaElement;
 
 /** Formats a message field for the type of input. */
-function spelled(takes: string | undefined, path: string): string {
+function formatField(takes: string | undefined, path: string): string {
   if (takes === "literal") return `source.${path}`;
-  return takes === "vrl" ? pathOf(path) : path;
+  return takes === "vrl" ? vrlPathOf(path) : path;
 }
 
 /** The input to insert into: the focused one, the first empty one, or the last one used. */
-function placeIn(form: HTMLElement, last: Element | undefined): Field | undefined {
-  const all = [...form.querySelectorAll<Field>(TAKING)].filter((each) => !each.disabled);
-  const now = all.find((each) => each === document.activeElement);
-  const empty = all.find((each) => each.value === "" && each.dataset["takes"] !== "vrl");
-  return now ?? empty ?? all.find((each) => each === last) ?? all[0];
+function targetInput(form: HTMLElement, last: Element | undefined): Field | undefined {
+  const all = [...form.querySelectorAll<Field>(FIELD_INPUTS)].filter((item) => !item.disabled);
+  const focused = all.find((item) => item === document.activeElement);
+  const empty = all.find((item) => item.value === "" && item.dataset["takes"] !== "vrl");
+  return focused ?? empty ?? all.find((item) => item === last) ?? all[0];
 }
 
 /**
@@ -31,26 +31,32 @@ export function insertField(
   path: string,
   fields: ReadonlyMap<string, string>,
 ): void {
-  const input = placeIn(form, last);
+  const input = targetInput(form, last);
   if (!input) return;
   const before = input.value;
   const { takes } = input.dataset;
-  write(input, spelled(takes, path));
+  simulateInput(input, formatField(takes, path));
   const conditionPointer = /^(.*\/conditions\/\d+)\/field$/.exec(input.id)?.[1];
-  if (conditionPointer !== undefined) compare(conditionPointer, fields.get(before), fields.get(path));
+  if (conditionPointer !== undefined)
+    completeCondition(conditionPointer, fields.get(before), fields.get(path));
   const inputs = [...form.querySelectorAll<Field>("input, textarea")];
   const next = takes === "name" || conditionPointer !== undefined ? inputs[inputs.indexOf(input) + 1] : input;
   next?.focus();
   if (conditionPointer !== undefined) next?.select();
 }
 
-const plain = (json: string | undefined) => (json === undefined ? "" : scalar(parseExact(json)));
+const unquote = (json: string | undefined) => (json === undefined ? "" : scalar(parseExact(json)));
 
 /** Completes a condition without overwriting user input. */
-function compare(condition: string, was: string | undefined, is: string | undefined): void {
+function completeCondition(
+  condition: string,
+  previousValue: string | undefined,
+  sampleValue: string | undefined,
+): void {
   const operator = document.getElementById(`${condition}/operator`);
   const value = document.getElementById(`${condition}/value`);
-  if (operator instanceof HTMLSelectElement && operator.value === "") write(operator, "=");
+  if (operator instanceof HTMLSelectElement && operator.value === "") simulateInput(operator, "=");
   if (!(value instanceof HTMLInputElement)) return;
-  if (value.value === "" || value.value === plain(was)) write(value, plain(is));
+  if (value.value === "" || value.value === unquote(previousValue))
+    simulateInput(value, unquote(sampleValue));
 }

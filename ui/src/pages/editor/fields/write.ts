@@ -3,14 +3,14 @@ import { flushSync } from "react-dom";
 type Input = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
 
 /** Simulates typing into an input, so that its form applies its own rules. Also sets selects. */
-export function write(input: Input, text: string): void {
+export function simulateInput(input: Input, text: string): void {
   if (input instanceof HTMLSelectElement) {
     Object.getOwnPropertyDescriptor(HTMLSelectElement.prototype, "value")?.set?.call(input, text);
     dispatch(input, "change");
     return;
   }
-  const isWhole = input instanceof HTMLInputElement;
-  const [from, to] = isWhole ? [0, input.value.length] : [input.selectionStart, input.selectionEnd];
+  const replacesAll = input instanceof HTMLInputElement;
+  const [from, to] = replacesAll ? [0, input.value.length] : [input.selectionStart, input.selectionEnd];
   input.setRangeText(text, from, to, "end");
   dispatch(input, "input");
 }

@@ -1,6 +1,6 @@
 import { IconGripHorizontal } from "@tabler/icons-react";
 import { useState, type FocusEvent, type KeyboardEvent } from "react";
-import { NARROW, noteStyle, WIDE, type Note } from "../../../editor/note";
+import { MIN_WIDTH, noteStyle, MAX_WIDTH, type Note } from "../../../editor/note";
 import { noteText as text } from "../../../text/canvasTools";
 import { NoteFields } from "./NoteFields";
 import { useDrag } from "./useDrag";
@@ -16,15 +16,15 @@ const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
   ArrowDown: [0, STEP],
 };
 
-const widthOf = (requestedWidth: number) => Math.min(WIDE, Math.max(NARROW, requestedWidth));
+const widthOf = (requestedWidth: number) => Math.min(MAX_WIDTH, Math.max(MIN_WIDTH, requestedWidth));
 
 /** An editable note. Drag its bar to move it, or its border to resize it. */
 export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
   const { id, colour } = note;
-  const [isActive, setActive] = useState(notes.fresh === id);
+  const [isActive, setActive] = useState(notes.newNoteId === id);
   const move = useDrag((offset) => notes.change(id, { x: note.x + offset.x, y: note.y + offset.y }));
-  const draw = useDrag((offset) => notes.change(id, { width: widthOf(note.width + offset.x) }));
-  const [x, y] = [note.x + (move.far?.x ?? 0), note.y + (move.far?.y ?? 0)];
+  const resize = useDrag((offset) => notes.change(id, { width: widthOf(note.width + offset.x) }));
+  const [x, y] = [note.x + (move.offset?.x ?? 0), note.y + (move.offset?.y ?? 0)];
   const onKeyDown = (event: KeyboardEvent) => {
     const arrow = ARROWS[event.key];
     if (event.ctrlKey || event.metaKey || event.altKey) return;
@@ -42,7 +42,7 @@ export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
       data-note={id}
       style={{
         ...noteStyle(colour),
-        width: widthOf(note.width + (draw.far?.x ?? 0)),
+        width: widthOf(note.width + (resize.offset?.x ?? 0)),
         transform: `translate(${x}px, ${y}px)`,
       }}
       onFocus={() => setActive(true)}
@@ -53,15 +53,15 @@ export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
       <button
         type="button"
         className="note-bar"
-        aria-label={text.bar(note.text.split("\n", 1)[0] ?? "")}
-        title={text.keys}
+        aria-label={text.label(note.text.split("\n", 1)[0] ?? "")}
+        title={text.keyboardHint}
         onKeyDown={onKeyDown}
         {...move.handlers}
       >
         <IconGripHorizontal size={16} aria-hidden />
       </button>
       <NoteFields note={note} notes={notes} hasTools={isActive} />
-      <div className="note-border" title={text.wider} {...draw.handlers} />
+      <div className="note-border" title={text.resize} {...resize.handlers} />
     </div>
   );
 }

@@ -12,26 +12,26 @@ export function NoteFields({ note, notes, hasTools }: { note: Note; notes: NoteA
       <Textarea
         variant="unstyled"
         aria-label={text.text}
-        placeholder={text.hint}
+        placeholder={text.placeholder}
         autosize
-        autoFocus={notes.fresh === id}
+        autoFocus={notes.newNoteId === id}
         px={10}
         value={note.text}
         onChange={(event) => notes.change(id, { text: event.currentTarget.value }, "text")}
       />
       {hasTools && (
         <Group gap={2} px={8} pb={6} className="note-tools">
-          {COLORS.map((each) => (
+          {COLORS.map((color) => (
             <ColorSwatch
-              key={each}
+              key={color}
               component="button"
               type="button"
               size="2.6em"
-              color={`var(--mantine-color-${each}-filled)`}
-              aria-label={text.colours[each]}
-              aria-pressed={each === colour}
-              style={{ cursor: "pointer", outline: each === colour ? "2px solid currentColor" : undefined }}
-              onClick={() => notes.change(id, { colour: each })}
+              color={`var(--mantine-color-${color}-filled)`}
+              aria-label={text.colors[color]}
+              aria-pressed={color === colour}
+              style={{ cursor: "pointer", outline: color === colour ? "2px solid currentColor" : undefined }}
+              onClick={() => notes.change(id, { colour: color })}
             />
           ))}
           <ActionIcon

@@ -1,6 +1,6 @@
 import { Paper, Stack, Title } from "@mantine/core";
 import { ViewportPortal } from "@xyflow/react";
-import { notesIn, noteStyle } from "../../../editor/note";
+import { parseNotes, noteStyle } from "../../../editor/note";
 import type { Json } from "../../../format/exact";
 import { noteText } from "../../../text/canvasTools";
 import { NoteCard } from "./NoteCard";
@@ -8,10 +8,10 @@ import { NoteFields } from "./NoteFields";
 import type { NoteActions } from "./useNotes";
 
 /** Editable notes on the canvas. */
-export function Notes({ of, notes }: { of: Json | undefined; notes: NoteActions }) {
+export function Notes({ value, notes }: { value: Json | undefined; notes: NoteActions }) {
   return (
     <ViewportPortal>
-      {notesIn(of).map((note) => (
+      {parseNotes(value).map((note) => (
         <NoteCard key={note.id} note={note} notes={notes} />
       ))}
     </ViewportPortal>
@@ -19,8 +19,8 @@ export function Notes({ of, notes }: { of: Json | undefined; notes: NoteActions 
 }
 
 /** Editable notes as a list, for views without a canvas. */
-export function ListedNotes({ of, notes }: { of: Json | undefined; notes: NoteActions }) {
-  const all = notesIn(of);
+export function EditableNoteList({ value, notes }: { value: Json | undefined; notes: NoteActions }) {
+  const all = parseNotes(value);
   if (all.length === 0) return null;
   return (
     <Stack gap="xs" mt="md" component="section" aria-label={noteText.title}>

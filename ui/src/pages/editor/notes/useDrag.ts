@@ -12,12 +12,12 @@ export function useDrag(onEnd: (offset: DragOffset) => void) {
   const { getZoom } = useReactFlow();
   const from = useRef<DragOffset>(undefined);
   const [offset, setOffset] = useState<DragOffset>();
-  const farAt = ({ clientX, clientY }: PointerEvent, { x, y }: DragOffset): DragOffset => {
+  const offsetAt = ({ clientX, clientY }: PointerEvent, { x, y }: DragOffset): DragOffset => {
     const zoom = getZoom();
     return { x: (clientX - x) / zoom, y: (clientY - y) / zoom };
   };
   return {
-    far: offset,
+    offset,
     handlers: {
       onPointerDown: (event: PointerEvent) => {
         if (event.button !== 0) return;
@@ -25,16 +25,16 @@ export function useDrag(onEnd: (offset: DragOffset) => void) {
         from.current = { x: event.clientX, y: event.clientY };
       },
       onPointerMove: (event: PointerEvent) => {
-        if (from.current) setOffset(farAt(event, from.current));
+        if (from.current) setOffset(offsetAt(event, from.current));
       },
       onPointerUp: (event: PointerEvent) => {
         const start = from.current;
         from.current = undefined;
         setOffset(undefined);
         if (!start) return;
-        const drawn = farAt(event, start);
+        const distance = offsetAt(event, start);
         // Ignore jitter during a click.
-        if (Math.hypot(drawn.x, drawn.y) > 2) onEnd(drawn);
+        if (Math.hypot(distance.x, distance.y) > 2) onEnd(distance);
       },
       onPointerCancel: () => {
         from.current = undefined;

@@ -1,7 +1,7 @@
 import { useState, type RefObject } from "react";
 import type { CanvasHandle } from "../../../canvas/useKeyboardNavigation";
 import type { DraftStore } from "../../../editor/draft";
-import { USUAL, type Note } from "../../../editor/note";
+import { DEFAULT_WIDTH, type Note } from "../../../editor/note";
 import { addNotes, belowAll, changeNote, removeNotes } from "../../../editor/notes";
 
 /** Actions on a draft's notes. Each is one undo step. */
@@ -10,16 +10,16 @@ export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | nul
   /** The newly added note, which receives focus. */
   const [newNoteId, setNewNoteId] = useState<string>();
   return {
-    fresh: newNoteId,
+    newNoteId,
     /** Adds an empty note at the center of the viewport, or below everything if there is no canvas. */
     add: () => {
       const { x, y, width, height } = (
         document.querySelector(".canvas") ?? document.body
       ).getBoundingClientRect();
-      const middle = canvas.current?.placeAt(x + width / 2, y + height / 3);
+      const middle = canvas.current?.toCanvasPosition(x + width / 2, y + height / 3);
       edit((before) => {
-        const position = middle ? { x: middle.x - USUAL / 2, y: middle.y } : belowAll(before);
-        const note = { text: "", ...position, width: USUAL, colour: "yellow" } as const;
+        const position = middle ? { x: middle.x - DEFAULT_WIDTH / 2, y: middle.y } : belowAll(before);
+        const note = { text: "", ...position, width: DEFAULT_WIDTH, colour: "yellow" } as const;
         const updated = addNotes(before, [note]);
         setNewNoteId(updated.ids[0]);
         return updated.document;

@@ -12,7 +12,7 @@ import { workflowText } from "../../../text/workflows";
 import { useEdgeText, useNodeValue, ValuesProvider } from "./useValues";
 import type { Values } from "./values";
 
-const text = liveText.picture;
+const text = liveText.graph;
 const strings = workflowText.graph;
 
 /** The graph and its metrics as a table, for screen readers and narrow screens. */
@@ -23,9 +23,9 @@ export function GraphTable({
 }: {
   graph: Graph;
   store: StoreApi<Values>;
-  onOpen: (picked: GraphElement) => void;
+  onOpen: (element: GraphElement) => void;
 }) {
-  const ends = useConnections(graph);
+  const connections = useConnections(graph);
   const nodes: Column<GraphNode>[] = [
     {
       key: "id",
@@ -36,13 +36,13 @@ export function GraphTable({
         </Anchor>
       ),
     },
-    { key: "state", label: text.state, cell: (node) => <Standing id={node.id} /> },
+    { key: "state", label: text.state, cell: (node) => <NodeHealth id={node.id} /> },
     {
       key: "what",
-      label: strings.what,
-      cell: (node) => appearanceLabel(appearanceOf(node, ends.get(node.id))),
+      label: strings.description,
+      cell: (node) => appearanceLabel(appearanceOf(node, connections.get(node.id))),
     },
-    { key: "figures", label: text.figures, cell: (node) => <NodeFigures id={node.id} /> },
+    { key: "figures", label: text.metrics, cell: (node) => <NodeMetrics id={node.id} /> },
   ];
   const edges: Column<GraphEdge>[] = [
     {
@@ -61,7 +61,7 @@ export function GraphTable({
       ),
     },
     { key: "branch", label: strings.branch, cell: (edge) => branchOf(edge) ?? "–" },
-    { key: "rate", label: text.rate, cell: (edge) => <EdgeFigures id={edge.id} /> },
+    { key: "rate", label: text.rate, cell: (edge) => <EdgeMetrics id={edge.id} /> },
   ];
   return (
     <ValuesProvider value={store}>
@@ -83,12 +83,12 @@ export function GraphTable({
   );
 }
 
-function Standing({ id }: { id: string }) {
+function NodeHealth({ id }: { id: string }) {
   const value = useNodeValue(id);
   return value ? <HealthBadge health={value.health} /> : "–";
 }
 
-function NodeFigures({ id }: { id: string }) {
+function NodeMetrics({ id }: { id: string }) {
   const value = useNodeValue(id);
   if (!value) return "–";
   const { errors, waiting } = value;
@@ -99,6 +99,6 @@ function NodeFigures({ id }: { id: string }) {
   return parts.filter(Boolean).join(", ") || "–";
 }
 
-function EdgeFigures({ id }: { id: string }) {
+function EdgeMetrics({ id }: { id: string }) {
   return useEdgeText(id, (value) => rate(value.rate)) ?? "–";
 }

@@ -11,14 +11,14 @@ import { LIVE_OVERLAYS } from "./overlays";
 import { ValuesProvider } from "./useValues";
 import type { Values } from "./values";
 
-const NotePapers = lazy(() =>
+const StickyNotes = lazy(() =>
   import("../../../canvas/StickyNotes").then((module) => ({ default: module.StickyNotes })),
 );
 
 /** The highlights encoded as a string, which changes only when a highlight does. */
-function tones(values: Values): string {
+function encodeHighlights(values: Values): string {
   const highlights = [...values.nodes].flatMap(([id, { health }]): [string, Highlight][] => {
-    if (health === "failed" || health === "stalled") return [[id, "bad"]];
+    if (health === "failed" || health === "stalled") return [[id, "error"]];
     return health === "blocked" ? [[id, "blocked"]] : [];
   });
   return JSON.stringify(highlights);
@@ -37,19 +37,19 @@ export function LiveGraph({
   store: StoreApi<Values>;
   selected: GraphElement | undefined;
   path: Path | undefined;
-  onOpen: (picked: GraphElement) => void;
+  onOpen: (element: GraphElement) => void;
   notes: Json | undefined;
 }) {
-  const healthTones = useStore(store, tones);
-  const nodeTone = useMemo(() => {
+  const encodedHighlights = useStore(store, encodeHighlights);
+  const nodeHighlight = useMemo(() => {
     if (path) {
       return (id: string): Highlight | undefined =>
-        path.failed.has(id) ? "bad" : path.nodes.has(id) ? undefined : "blocked";
+        path.failed.has(id) ? "error" : path.nodes.has(id) ? undefined : "blocked";
     }
-    const all = new Map(JSON.parse(healthTones) as [string, Highlight][]);
+    const all = new Map(JSON.parse(encodedHighlights) as [string, Highlight][]);
     return (id: string) => all.get(id);
-  }, [path, healthTones]);
-  const edgeTone = useMemo(
+  }, [path, encodedHighlights]);
+  const edgeHighlight = useMemo(
     () => path && ((id: string): Highlight | undefined => (path.edges.has(id) ? undefined : "blocked")),
     [path],
   );
@@ -64,16 +64,16 @@ export function LiveGraph({
     <ValuesProvider value={store}>
       <Canvas
         graph={graph}
-        label={liveText.picture.title}
-        beside={LIVE_OVERLAYS}
+        label={liveText.graph.title}
+        overlays={LIVE_OVERLAYS}
         selection={selection}
-        nodeTone={nodeTone}
-        {...(edgeTone ? { edgeTone } : {})}
+        nodeHighlight={nodeHighlight}
+        {...(edgeHighlight ? { edgeHighlight } : {})}
         onOpen={onOpen}
       >
         {notes !== undefined && (
           <Suspense>
-            <NotePapers notes={notes} />
+            <StickyNotes notes={notes} />
           </Suspense>
         )}
       </Canvas>

@@ -4,7 +4,7 @@ import { useNow } from "../../../app/clock";
 import { useLive } from "../../../app/live";
 import { sinkIdOf, type GraphNode } from "../../../editor/graph";
 import { grouped, rate } from "../../../format/numbers";
-import { span } from "../../../format/time";
+import { formatDuration } from "../../../format/time";
 import { Facts } from "../../../components/Facts";
 import { LinkAnchor } from "../../../components/LinkAnchor";
 import { ServerMessage } from "../../../components/ServerMessage";
@@ -21,18 +21,18 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   const metrics = useLive((live) => live.metricsByWorkflow[id]);
   const now = useNow();
   const status = metrics?.status;
-  const counted = status?.nodes?.find((each) => each.id === node.id);
+  const counters = status?.nodes?.find((candidate) => candidate.id === node.id);
   const sinkId = sinkIdOf(node);
-  const sink = status?.sinks.find((each) => each.id === sinkId);
+  const sink = status?.sinks.find((sink) => sink.id === sinkId);
   const componentStatus = node.type === "source" ? status?.source : sink;
-  const last = counted?.last_error;
+  const last = counters?.last_error;
   const facts: (readonly [string, ReactNode])[] = [
-    [text.came, grouped(counted?.processed)],
-    [text.failed, grouped(counted?.errors)],
+    [text.received, grouped(counters?.processed)],
+    [text.failed, grouped(counters?.errors)],
   ];
   if (last) {
     facts.push([
-      text.latest,
+      text.lastError,
       <>
         <ServerMessage>{last.message}</ServerMessage> (<Ago ms={last.at_ms} />)
       </>,
@@ -41,11 +41,11 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   if (componentStatus?.blocked != null) {
     facts.push([text.reason, <ServerMessage key="reason">{componentStatus.blocked}</ServerMessage>]);
     facts.push([text.since, <Ago key="since" ms={componentStatus.blocked_since_ms} />]);
-    facts.push([text.again, grouped(componentStatus.failures)]);
+    facts.push([text.consecutiveFailures, grouped(componentStatus.failures)]);
   }
   if (sink) {
-    facts.push([text.waiting, grouped(sink.backlog)]);
-    facts.push([text.oldest, sink.oldest_ms == null ? "–" : span(now - sink.oldest_ms)]);
+    facts.push([text.backlog, grouped(sink.backlog)]);
+    facts.push([text.oldest, sink.oldest_ms == null ? "–" : formatDuration(now - sink.oldest_ms)]);
     facts.push([text.rate, rate(metrics?.outRates[sink.id])]);
     facts.push([text.next, grouped(sink.next)]);
   }
@@ -59,7 +59,7 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
       </Group>
       <Facts facts={facts} />
       <Text size="xs" c="dimmed">
-        {text.thisRun}
+        {text.countersHint}
       </Text>
       <Group gap="sm">
         {node.ref_id !== undefined && (node.type === "source" || node.type === "sink") && (
@@ -68,7 +68,7 @@ export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
           </LinkAnchor>
         )}
         <LinkAnchor size="sm" to="/dead-letters" search={{ workflow: id, origin: sink?.id ?? node.id }}>
-          {text.letters}
+          {text.deadLetters}
         </LinkAnchor>
         <LinkAnchor size="sm" to="/logs" search={{ workflow: id }}>
           {text.logs}

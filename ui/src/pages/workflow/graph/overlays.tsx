@@ -7,7 +7,7 @@ import classes from "./graph.module.css";
 import { useEdgeText, useNodeValue } from "./useValues";
 import type { EdgeValue } from "./values";
 
-const text = liveText.picture;
+const text = liveText.graph;
 
 /** A step's status symbol and error count. */
 function Badge({ id }: { id: string }) {
@@ -23,7 +23,7 @@ function Badge({ id }: { id: string }) {
 }
 
 /** A step's status as text. */
-function Figures({ id }: { id: string }) {
+function Metrics({ id }: { id: string }) {
   const value = useNodeValue(id);
   if (!value) return "–";
   const { health, errors, waiting } = value;
@@ -37,12 +37,12 @@ function Figures({ id }: { id: string }) {
 }
 
 /** An edge's throughput and the backlog at its target. */
-function taking({ rate: perSecond, waiting = 0 }: EdgeValue): string {
+function formatEdge({ rate: perSecond, waiting = 0 }: EdgeValue): string {
   return waiting > 0 ? `${rate(perSecond)}, ${text.waiting(count(waiting))}` : rate(perSecond);
 }
 
-function Wire({ id }: { id: string }) {
-  const label = useEdgeText(id, taking);
+function EdgeLabel({ id }: { id: string }) {
+  const label = useEdgeText(id, formatEdge);
   if (label === undefined) return null;
   return (
     <span className={classes["wire"]} data-testid={`edge-${id}`}>
@@ -52,4 +52,4 @@ function Wire({ id }: { id: string }) {
 }
 
 /** The live view's canvas overlays. */
-export const LIVE_OVERLAYS: CanvasOverlays = { Badge, Figures, Wire };
+export const LIVE_OVERLAYS: CanvasOverlays = { Badge, Metrics, EdgeLabel };

@@ -7,7 +7,7 @@ import type { Graph } from "../../../editor/graph";
 import {
   reuseValues,
   NO_VALUES,
-  shapeOf,
+  indexGraph,
   valuesOf,
   type EdgeValue,
   type NodeValue,
@@ -38,13 +38,13 @@ export function Feed({
   graph: Graph;
   workflow: Workflow;
 }) {
-  const shape = useMemo(() => shapeOf(graph), [graph]);
+  const indexed = useMemo(() => indexGraph(graph), [graph]);
   const metrics = useLive((live) => live.metricsByWorkflow[id]);
   const nowMs = useNow();
   useEffect(() => {
     const input = { active, status: metrics?.status ?? status, metrics, nowMs };
-    store.setState((before) => reuseValues(before, valuesOf(shape, input)), true);
-  }, [store, shape, active, status, metrics, nowMs]);
+    store.setState((before) => reuseValues(before, valuesOf(indexed, input)), true);
+  }, [store, indexed, active, status, metrics, nowMs]);
   return null;
 }
 

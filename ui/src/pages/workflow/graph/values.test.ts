@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { updateMetrics } from "../../../app/liveMetrics";
 import type { Graph } from "../../../editor/graph";
 import type { Status } from "../../../status/states";
-import { reuseValues, NO_VALUES, shapeOf, valuesOf, type Values } from "./values";
+import { reuseValues, NO_VALUES, indexGraph, valuesOf, type Values } from "./values";
 
 const AT = 1_800_000_000_000;
 
@@ -38,11 +38,11 @@ const status = (more: Partial<Status> = {}): Status => ({
 });
 
 function shown(now: Status, before?: Status): Values {
-  const seen = updateMetrics(before && updateMetrics(undefined, before), now);
-  return valuesOf(shapeOf(graph), { active: true, status: now, metrics: seen, nowMs: now.at_ms });
+  const input = updateMetrics(before && updateMetrics(undefined, before), now);
+  return valuesOf(indexGraph(graph), { active: true, status: now, metrics: input, nowMs: now.at_ms });
 }
 
-const standings = (values: Values) => [...values.nodes.values()].map((node) => node.health);
+const healths = (values: Values) => [...values.nodes.values()].map((node) => node.health);
 const outage = { blocked: "connection refused", blocked_since_ms: AT - 60_000 };
 
 describe("failing and blocked steps (D10)", () => {
@@ -50,14 +50,14 @@ describe("failing and blocked steps (D10)", () => {
     const values = shown(
       status({ sinks: [sink("orders-file", { ...outage, backlog: 12 }), sink("orders-http")] }),
     );
-    expect(standings(values)).toEqual(["running", "running", "stalled", "running"]);
+    expect(healths(values)).toEqual(["running", "running", "stalled", "running"]);
     expect(values.edges.get("map-file")?.waiting).toBe(12);
   });
 
   test("steps after a failing source are blocked, unless messages are still in flight", () => {
     const source = { id: "hook", type: "webhook", ...outage };
-    const still = [sink("orders-file"), sink("orders-http", { backlog: 3 })];
-    expect(standings(shown(status({ source, sinks: still })))).toEqual([
+    const frozen = [sink("orders-file"), sink("orders-http", { backlog: 3 })];
+    expect(healths(shown(status({ source, sinks: frozen })))).toEqual([
       "stalled",
       "blocked",
       "blocked",
@@ -75,14 +75,14 @@ describe("failing and blocked steps (D10)", () => {
       ],
     });
     const values = shown(status({ at_ms: AT + 1000, ...counts(9, 9) }), status(counts(2, 2)));
-    expect(standings(values)).toEqual(["running", "failed", "blocked", "running"]);
+    expect(healths(values)).toEqual(["running", "failed", "blocked", "running"]);
     expect(values.nodes.get("map")?.errors).toBe(9);
     expect(values.edges.get("in-map")?.rate).toBe(7);
   });
 
   test("in a failed workflow, only the cause is marked as failed", () => {
     const ended = status({ state: "failed", sinks: [sink("orders-file", outage), sink("orders-http")] });
-    expect(standings(shown(ended))).toEqual(["stopped", "stopped", "failed", "stopped"]);
+    expect(healths(shown(ended))).toEqual(["stopped", "stopped", "failed", "stopped"]);
   });
 });
 

@@ -29,23 +29,23 @@ export const NO_VALUES: Values = { nodes: new Map(), edges: new Map() };
 /** A graph with its edges indexed by source and target. */
 export interface IndexedGraph {
   readonly graph: Graph;
-  readonly leaving: ReadonlyMap<string, readonly GraphEdge[]>;
-  readonly entering: ReadonlyMap<string, readonly GraphEdge[]>;
+  readonly outgoing: ReadonlyMap<string, readonly GraphEdge[]>;
+  readonly incoming: ReadonlyMap<string, readonly GraphEdge[]>;
 }
 
-export function shapeOf(graph: Graph): IndexedGraph {
-  const leaving = new Map<string, GraphEdge[]>();
-  const entering = new Map<string, GraphEdge[]>();
+export function indexGraph(graph: Graph): IndexedGraph {
+  const outgoing = new Map<string, GraphEdge[]>();
+  const incoming = new Map<string, GraphEdge[]>();
   const add = (to: Map<string, GraphEdge[]>, node: string, edge: GraphEdge) => {
     const existing = to.get(node);
     if (existing) existing.push(edge);
     else to.set(node, [edge]);
   };
   for (const edge of graph.edges) {
-    add(leaving, edge.source_id, edge);
-    add(entering, edge.target_id, edge);
+    add(outgoing, edge.source_id, edge);
+    add(incoming, edge.target_id, edge);
   }
-  return { graph, leaving, entering };
+  return { graph, outgoing, incoming };
 }
 
 /** A workflow's reported status and the rates derived from it. */
@@ -54,13 +54,13 @@ export interface LiveInput extends HealthInput {
 }
 
 /** Computes the live values of each step and edge. */
-export function valuesOf({ graph, leaving, entering }: IndexedGraph, input: LiveInput): Values {
+export function valuesOf({ graph, outgoing, incoming }: IndexedGraph, input: LiveInput): Values {
   const { status, metrics, nowMs } = input;
-  const whole = healthOf(input);
+  const workflowHealth = healthOf(input);
   const sinks = new Map(status?.sinks.map((sink) => [sink.id, sink]));
   const sinkOf = (node: GraphNode) => sinks.get(sinkIdOf(node) ?? "");
-  const passes = (id: string) =>
-    (leaving.get(id) ?? []).some((edge) => (metrics?.edgeRates[edge.id] ?? 0) > 0);
+  const hasOutput = (id: string) =>
+    (outgoing.get(id) ?? []).some((edge) => (metrics?.edgeRates[edge.id] ?? 0) > 0);
 
   const unhealthy = new Map<string, Health>();
   for (const node of graph.nodes) {
@@ -70,26 +70,26 @@ export function valuesOf({ graph, leaving, entering }: IndexedGraph, input: Live
         status?.state === "failed" ? "failed" : failureHealth(componentStatus.blocked_since_ms, nowMs);
       unhealthy.set(node.id, kind);
       // If every incoming message fails, nothing flows downstream.
-    } else if (node.type !== "sink" && (metrics?.errorRates[node.id] ?? 0) > 0 && !passes(node.id)) {
+    } else if (node.type !== "sink" && (metrics?.errorRates[node.id] ?? 0) > 0 && !hasOutput(node.id)) {
       unhealthy.set(node.id, "failed");
     }
   }
 
-  const reached = reachable({ graph, leaving, entering }, unhealthy);
-  const counted = new Map(status?.nodes?.map((node) => [node.id, node]));
+  const reached = reachable({ graph, outgoing, incoming }, unhealthy);
+  const counters = new Map(status?.nodes?.map((node) => [node.id, node]));
   const nodes = new Map<string, NodeValue>();
   for (const node of graph.nodes) {
     const { id } = node;
     const waiting = sinkOf(node)?.backlog;
     nodes.set(id, {
-      health: unhealthy.get(id) ?? calm(whole, reached.has(id) || (waiting ?? 0) > 0),
-      errors: counted.get(id)?.errors ?? 0,
+      health: unhealthy.get(id) ?? inheritedHealth(workflowHealth, reached.has(id) || (waiting ?? 0) > 0),
+      errors: counters.get(id)?.errors ?? 0,
       waiting,
     });
   }
   const edges = new Map<string, EdgeValue>();
   for (const edge of graph.edges) {
-    const isOnly = entering.get(edge.target_id)?.length === 1;
+    const isOnly = incoming.get(edge.target_id)?.length === 1;
     edges.set(edge.id, {
       rate: metrics?.edgeRates[edge.id],
       waiting: isOnly ? nodes.get(edge.target_id)?.waiting : undefined,
@@ -99,8 +99,8 @@ export function valuesOf({ graph, leaving, entering }: IndexedGraph, input: Live
 }
 
 /** The status of a step that has no error of its own. */
-function calm(whole: Health, isReached: boolean): Health {
-  switch (whole) {
+function inheritedHealth(workflowHealth: Health, isReached: boolean): Health {
+  switch (workflowHealth) {
     case "failed":
       return "stopped";
     case "stalled":
@@ -108,29 +108,29 @@ function calm(whole: Health, isReached: boolean): Health {
     case "blocked":
       return isReached ? "running" : "blocked";
     default:
-      return isReached ? whole : "blocked";
+      return isReached ? workflowHealth : "blocked";
   }
 }
 
 /** The steps that are still reachable when failing steps emit nothing. */
 function reachable(
-  { graph, leaving }: IndexedGraph,
+  { graph, outgoing }: IndexedGraph,
   unhealthy: ReadonlyMap<string, Health>,
 ): ReadonlySet<string> {
-  const open = graph.nodes.filter((node) => node.type === "source").map((node) => node.id);
-  const found = new Set(open);
-  for (let nodeId = open.pop(); nodeId !== undefined; nodeId = open.pop()) {
+  const stack = graph.nodes.filter((node) => node.type === "source").map((node) => node.id);
+  const visited = new Set(stack);
+  for (let nodeId = stack.pop(); nodeId !== undefined; nodeId = stack.pop()) {
     if (unhealthy.has(nodeId)) continue;
-    for (const { target_id: to } of leaving.get(nodeId) ?? []) {
-      if (found.has(to)) continue;
-      found.add(to);
-      open.push(to);
+    for (const { target_id: to } of outgoing.get(nodeId) ?? []) {
+      if (visited.has(to)) continue;
+      visited.add(to);
+      stack.push(to);
     }
   }
-  return found;
+  return visited;
 }
 
-function kept<T extends object>(
+function reuseUnchanged<T extends object>(
   before: ReadonlyMap<string, T>,
   now: ReadonlyMap<string, T>,
 ): ReadonlyMap<string, T> {
@@ -145,11 +145,11 @@ function kept<T extends object>(
   return isSame ? before : all;
 }
 
-function sameMembers<T extends object>(one: T, other: T): boolean {
-  return Object.entries(other).every(([name, value]) => Reflect.get(one, name) === value);
+function sameMembers<T extends object>(a: T, b: T): boolean {
+  return Object.entries(b).every(([name, value]) => Reflect.get(a, name) === value);
 }
 
 /** Reuses unchanged values, so that only changed elements re-render. */
 export function reuseValues(before: Values, now: Values): Values {
-  return { nodes: kept(before.nodes, now.nodes), edges: kept(before.edges, now.edges) };
+  return { nodes: reuseUnchanged(before.nodes, now.nodes), edges: reuseUnchanged(before.edges, now.edges) };
 }

@@ -8,14 +8,14 @@ import { without } from "../../../app/searchParams";
 import { useNow } from "../../../app/clock";
 import { useLive } from "../../../app/live";
 import { useNameOf } from "../../../app/names";
-import { span } from "../../../format/time";
+import { formatDuration } from "../../../format/time";
 import { Empty } from "../../../components/Empty";
 import { ErrorAlert } from "../../../components/ErrorAlert";
 import { LinkAnchor } from "../../../components/LinkAnchor";
 import { Loaded, Loading } from "../../../components/Loaded";
 import { RequirePermission } from "../../../components/RequirePermission";
 import { StackTable, type Column } from "../../../components/StackTable";
-import { At } from "../../../components/Time";
+import { Timestamp } from "../../../components/Time";
 import { traceText } from "../../../text/trace";
 import { messagesText as text } from "../../../text/messages";
 import { unitText } from "../../../text/units";
@@ -23,31 +23,31 @@ import { MessageTrace } from "../trace/MessageTrace";
 import { Panel } from "../Panel";
 import type { WorkflowSearch } from "../search";
 import { useWorkflowNavigation } from "../useWorkflowNavigation";
-import { listed, older, waitsFor, type SequenceRange } from "./sequences";
+import { listedRange, oldestSequence, pendingSinks, type SequenceRange } from "./sequences";
 import { ResendDialog } from "./ResendDialog";
 import { timeRangeOf, TimeRangeFields, type TimeRange } from "./TimeRangeFields";
 
-const nowhere = () => undefined;
+const noop = () => undefined;
 
 /** Retained messages, searchable by time and text, with their delivery status. */
 export function Messages({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
   return (
     <RequirePermission operation="listMessages" role="Editor">
-      <Found loaded={loaded} search={search} />
+      <MessageBrowser loaded={loaded} search={search} />
     </RequirePermission>
   );
 }
 
-function Found({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
+function MessageBrowser({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
   const { id } = loaded.view;
   const { contains } = search;
   const times = timeRangeOf(search);
   const { change } = useWorkflowNavigation(id);
-  const [typed, setTyped] = useState(contains ?? "");
+  const [inputText, setInputText] = useState(contains ?? "");
   const find = useDebouncedCallback((value: string) => {
     change((before) => ({ ...without(before, "contains"), ...(value === "" ? {} : { contains: value }) }));
   }, 300);
-  const during = ({ since, until }: TimeRange) =>
+  const setTimeRange = ({ since, until }: TimeRange) =>
     change((before) => ({
       ...without(before, "at", "since", "until"),
       ...(since === undefined ? {} : { since }),
@@ -68,24 +68,24 @@ function Found({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
     node: string | null | undefined;
   }>();
   const messages = query.data?.pages.flatMap((page) => page.data) ?? [];
-  const seqs = listed(messages, status?.node);
+  const seqs = listedRange(messages, status?.node);
   const hasTimes = (times.since ?? times.until) !== undefined;
-  const isNarrow = contains !== undefined || hasTimes;
+  const isFiltered = contains !== undefined || hasTimes;
   return (
     <Stack gap="sm" component="section" aria-label={text.title}>
       <Group align="flex-end">
         <TextInput
           label={text.contains}
           w={{ base: "100%", xs: 320 }}
-          value={typed}
+          value={inputText}
           onChange={(event) => {
-            setTyped(event.currentTarget.value);
+            setInputText(event.currentTarget.value);
             find(event.currentTarget.value);
           }}
         />
-        <TimeRangeFields times={times} onChange={during} />
+        <TimeRangeFields times={times} onChange={setTimeRange} />
         {hasTimes && (
-          <Button variant="default" onClick={() => during({ since: undefined, until: undefined })}>
+          <Button variant="default" onClick={() => setTimeRange({ since: undefined, until: undefined })}>
             {text.anyTime}
           </Button>
         )}
@@ -93,17 +93,21 @@ function Found({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
           <Button
             variant="default"
             onClick={() =>
-              setSending({ seqs, first: older(query.data?.pages ?? [], status.node), node: status.node })
+              setSending({
+                seqs,
+                first: oldestSequence(query.data?.pages ?? [], status.node),
+                node: status.node,
+              })
             }
           >
-            {text.again.open}
+            {text.resend.open}
           </Button>
         )}
       </Group>
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {query.isPending && <Loading />}
       {query.data && messages.length === 0 && !query.hasNextPage && (
-        <None id={id} isKept={isNarrow && loaded.document["keep"] != null} />
+        <EmptyState id={id} isRetained={isFiltered && loaded.document["keep"] != null} />
       )}
       {messages.length > 0 && <Rows id={id} rows={messages} status={status} onOpen={setOpened} />}
       {query.hasNextPage && (
@@ -113,12 +117,12 @@ function Found({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
           loading={query.isFetchingNextPage}
           onClick={() => void query.fetchNextPage()}
         >
-          {text.older}
+          {text.loadOlder}
         </Button>
       )}
       {opened && (
         <Panel title={traceText.title(opened.message.id)} onClose={() => setOpened(undefined)}>
-          <Opened id={id} message={opened} />
+          <MessageDetails id={id} message={opened} />
         </Panel>
       )}
       {sending && (
@@ -136,18 +140,18 @@ function Found({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSea
   );
 }
 
-function None({ id, isKept }: { id: string; isKept: boolean }) {
-  if (isKept) return <Empty title={text.none} />;
+function EmptyState({ id, isRetained }: { id: string; isRetained: boolean }) {
+  if (isRetained) return <Empty title={text.none} />;
   return (
     <Empty
-      title={text.noneKept}
+      title={text.notRetained}
       action={
         <LinkAnchor to="/workflows/$id/edit" params={{ id }} search={{ settings: true }}>
           {text.settings}
         </LinkAnchor>
       }
     >
-      {text.noneKeptHint}
+      {text.notRetainedHint}
     </Empty>
   );
 }
@@ -160,17 +164,17 @@ function Rows({
 }: {
   id: string;
   rows: readonly RetainedMessage[];
-  status: Parameters<typeof waitsFor>[1];
+  status: Parameters<typeof pendingSinks>[1];
   onOpen: (message: RetainedMessage) => void;
 }) {
   const nameOf = useNameOf();
   const now = useNow();
-  const where = (row: RetainedMessage) => {
-    const waits = waitsFor(row, status);
-    if (waits === undefined) return "–";
-    return waits.length === 0
+  const statusText = (row: RetainedMessage) => {
+    const pending = pendingSinks(row, status);
+    if (pending === undefined) return "–";
+    return pending.length === 0
       ? text.delivered
-      : text.waits(waits.map((sink) => nameOf("sink", sink)).join(", "));
+      : text.waitingFor(pending.map((sink) => nameOf("sink", sink)).join(", "));
   };
   const columns: Column<RetainedMessage>[] = [
     {
@@ -190,12 +194,12 @@ function Rows({
     },
     {
       key: "at",
-      label: text.column.at,
+      label: text.column.received,
       cell: ({ message }) =>
         message.at_ms != null && now - message.at_ms < 60_000 ? (
-          unitText.ago(span(now - message.at_ms))
+          unitText.ago(formatDuration(now - message.at_ms))
         ) : (
-          <At ms={message.at_ms} />
+          <Timestamp ms={message.at_ms} />
         ),
     },
     { key: "key", label: text.column.key, cell: (row) => row.message.key ?? "–" },
@@ -208,7 +212,7 @@ function Rows({
         </Text>
       ),
     },
-    { key: "state", label: text.column.state, cell: where },
+    { key: "state", label: text.column.state, cell: statusText },
   ];
   return (
     <StackTable
@@ -221,19 +225,19 @@ function Rows({
 }
 
 /** One message's trace and delivery status. */
-function Opened({ id, message }: { id: string; message: RetainedMessage }) {
+function MessageDetails({ id, message }: { id: string; message: RetainedMessage }) {
   const query = useQuery(messageQuery(id, message));
   return (
     <Loaded query={query}>
-      {(found) => (
+      {(stored) => (
         <MessageTrace
           id={id}
-          followed={{
-            message: found.message,
-            entered: found.message,
-            place: { seq: found.seq, epoch: found.epoch },
+          traced={{
+            message: stored.message,
+            original: stored.message,
+            position: { seq: stored.seq, epoch: stored.epoch },
           }}
-          onPath={nowhere}
+          onPath={noop}
         />
       )}
     </Loaded>

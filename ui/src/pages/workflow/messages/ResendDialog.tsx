@@ -8,7 +8,7 @@ import { text as base } from "../../../text/en";
 import { messagesText } from "../../../text/messages";
 import type { SequenceRange } from "./sequences";
 
-const text = messagesText.again;
+const text = messagesText.resend;
 
 interface Props {
   readonly id: string;
@@ -33,13 +33,13 @@ function mayBeSent(error: unknown): boolean {
 /** Resends messages in chunks. If stopped, it reports how many were sent. */
 export function ResendDialog({ id, seqs: listed, first, isMoved, contains, sinks, onClose }: Props) {
   const nameOf = useNameOf();
-  const [isWhole, setWhole] = useState(false);
-  const seqs = isWhole && first !== undefined ? { ...listed, from: first } : listed;
-  const [chosen, setChosen] = useState<string[]>([...sinks]);
+  const [includeOlder, setIncludeOlder] = useState(false);
+  const seqs = includeOlder && first !== undefined ? { ...listed, from: first } : listed;
+  const [selected, setSelected] = useState<string[]>([...sinks]);
   const [next, setNext] = useState<number>();
   const [sent, setSent] = useState(0);
   const [error, setError] = useState<unknown>();
-  const [state, setState] = useState<"asked" | "runs" | "over">("asked");
+  const [state, setState] = useState<"idle" | "running" | "ended">("idle");
   const isStopped = useRef(false);
   // Stop when the dialog closes or the workflow moves to another node.
   useEffect(
@@ -48,20 +48,20 @@ export function ResendDialog({ id, seqs: listed, first, isMoved, contains, sinks
     },
     [isMoved],
   );
-  const goesOn = () => !isStopped.current;
+  const isConnected = () => !isStopped.current;
   const stop = () => {
     isStopped.current = true;
   };
   const run = async () => {
-    setState("runs");
+    setState("running");
     setError(undefined);
     isStopped.current = false;
     let from: number | null | undefined = next ?? seqs.from;
     setNext(from);
     try {
-      while (from != null && goesOn()) {
+      while (from != null && isConnected()) {
         const filter = contains === undefined ? {} : { contains };
-        const part = await resendMessages(id, { from, until: seqs.until, sinks: chosen, ...filter });
+        const part = await resendMessages(id, { from, until: seqs.until, sinks: selected, ...filter });
         setSent((before) => before + part.sent);
         from = part.next;
         setNext(from ?? undefined);
@@ -69,44 +69,44 @@ export function ResendDialog({ id, seqs: listed, first, isMoved, contains, sinks
     } catch (failure) {
       setError(failure);
     }
-    setState("over");
+    setState("ended");
   };
-  const isLeft = state === "over" && next !== undefined;
+  const hasRemaining = state === "ended" && next !== undefined;
   const done = ((next ?? seqs.until) - seqs.from) / (seqs.until - seqs.from);
   return (
     <Modal
       opened
-      onClose={state === "runs" ? stop : onClose}
+      onClose={state === "running" ? stop : onClose}
       title={text.title}
       closeButtonProps={{ "aria-label": base.action.close }}
     >
       <Stack gap="sm">
         {first !== undefined && (
           <SegmentedControl
-            aria-label={text.which}
-            disabled={state !== "asked"}
-            value={isWhole ? "whole" : "listed"}
-            onChange={(value) => setWhole(value === "whole")}
+            aria-label={text.scope}
+            disabled={state !== "idle"}
+            value={includeOlder ? "whole" : "listed"}
+            onChange={(value) => setIncludeOlder(value === "whole")}
             data={[
               { value: "listed", label: text.listed },
-              { value: "whole", label: text.whole },
+              { value: "whole", label: text.includeOlder },
             ]}
           />
         )}
-        <Text size="sm">{text.what(seqs.until - seqs.from, contains)}</Text>
-        <Checkbox.Group label={text.sinks} value={chosen} onChange={setChosen}>
+        <Text size="sm">{text.summary(seqs.until - seqs.from, contains)}</Text>
+        <Checkbox.Group label={text.sinks} value={selected} onChange={setSelected}>
           <Stack gap={4} mt={4}>
             {sinks.map((sink) => (
-              <Checkbox key={sink} value={sink} label={nameOf("sink", sink)} disabled={state !== "asked"} />
+              <Checkbox key={sink} value={sink} label={nameOf("sink", sink)} disabled={state !== "idle"} />
             ))}
           </Stack>
         </Checkbox.Group>
-        <Text size="sm">{text.twice}</Text>
-        {state !== "asked" && (
+        <Text size="sm">{text.duplicatesHint}</Text>
+        {state !== "idle" && (
           <>
-            <Progress value={Math.max(state === "runs" ? 5 : 0, 100 * done)} aria-label={text.title} />
+            <Progress value={Math.max(state === "running" ? 5 : 0, 100 * done)} aria-label={text.title} />
             <Text size="sm" role="status" data-testid="sent">
-              {text.sent(sent)} {isLeft && (mayBeSent(error) ? text.unsure : text.left)}
+              {text.sent(sent)} {hasRemaining && (mayBeSent(error) ? text.outcomeUnknown : text.incomplete)}
             </Text>
           </>
         )}
@@ -117,18 +117,18 @@ export function ResendDialog({ id, seqs: listed, first, isMoved, contains, sinks
         )}
         {error != null && <ErrorAlert error={error} />}
         <Group justify="flex-end">
-          {state === "runs" ? (
+          {state === "running" ? (
             <Button variant="default" onClick={stop}>
               {text.stop}
             </Button>
           ) : (
             <Button variant="default" onClick={onClose}>
-              {state === "over" ? base.action.close : base.action.cancel}
+              {state === "ended" ? base.action.close : base.action.cancel}
             </Button>
           )}
-          {(state === "asked" || isLeft) && !isMoved && (
-            <Button disabled={chosen.length === 0} onClick={() => void run()}>
-              {isLeft ? text.goOn : text.send}
+          {(state === "idle" || hasRemaining) && !isMoved && (
+            <Button disabled={selected.length === 0} onClick={() => void run()}>
+              {hasRemaining ? text.resume : text.send}
             </Button>
           )}
         </Group>

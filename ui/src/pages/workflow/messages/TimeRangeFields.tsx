@@ -49,30 +49,30 @@ function TimeField({
   onChange: (ms: number | undefined) => void;
 }) {
   const zone = useZone((state) => state.zone);
-  const [typed, setTyped] = useState<string>();
-  const [isWrong, setWrong] = useState(false);
-  const take = () => {
-    if (typed === undefined) return;
-    const parsed = parseTime(typed, zone);
-    const isTime = parsed !== undefined || typed.trim() === "";
-    setWrong(!isTime);
+  const [inputText, setInputText] = useState<string>();
+  const [hasError, setHasError] = useState(false);
+  const commit = () => {
+    if (inputText === undefined) return;
+    const parsed = parseTime(inputText, zone);
+    const isTime = parsed !== undefined || inputText.trim() === "";
+    setHasError(!isTime);
     if (!isTime) return;
-    setTyped(undefined);
+    setInputText(undefined);
     onChange(parsed);
   };
   return (
     <TextInput
       label={label}
       title={text.hint}
-      placeholder={text.shape}
+      placeholder={text.placeholder}
       w={{ base: "100%", xs: 240 }}
       autoComplete="off"
-      value={typed ?? (ms === undefined ? "" : absolute(ms, zone))}
-      error={isWrong && text.wrong}
-      onChange={(event) => setTyped(event.currentTarget.value)}
-      onBlur={take}
+      value={inputText ?? (ms === undefined ? "" : absolute(ms, zone))}
+      error={hasError && text.invalid}
+      onChange={(event) => setInputText(event.currentTarget.value)}
+      onBlur={commit}
       onKeyDown={(event) => {
-        if (event.key === "Enter") take();
+        if (event.key === "Enter") commit();
       }}
     />
   );

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { RetainedMessage } from "../../../api/messages";
 import type { Status } from "../../../status/states";
-import { listed, waitsFor } from "./sequences";
+import { listedRange, pendingSinks } from "./sequences";
 
 const message = (seq: number, more: Partial<RetainedMessage> = {}): RetainedMessage => ({
   node: "n1",
@@ -21,17 +21,20 @@ const status: Status = {
 };
 
 test("a message is waiting for the sinks whose cursors have not passed it", () => {
-  expect(waitsFor(message(2), status)).toEqual([]);
-  expect(waitsFor(message(3), status)).toEqual(["b"]);
-  expect(waitsFor(message(5), status)).toEqual(["a", "b"]);
+  expect(pendingSinks(message(2), status)).toEqual([]);
+  expect(pendingSinks(message(3), status)).toEqual(["b"]);
+  expect(pendingSinks(message(5), status)).toEqual(["a", "b"]);
 });
 
 test("sequence numbers from another run are not compared with current cursors", () => {
-  expect(waitsFor(message(2, { epoch: 6 }), status)).toBeUndefined();
-  expect(waitsFor(message(2, { node: "n2" }), status)).toBeUndefined();
+  expect(pendingSinks(message(2, { epoch: 6 }), status)).toBeUndefined();
+  expect(pendingSinks(message(2, { node: "n2" }), status)).toBeUndefined();
 });
 
 test("resends only messages on the node that runs the workflow", () => {
-  expect(listed([message(9), message(4), message(70, { node: "n2" })], "n1")).toEqual({ from: 4, until: 10 });
-  expect(listed([message(9)], "n3")).toBeUndefined();
+  expect(listedRange([message(9), message(4), message(70, { node: "n2" })], "n1")).toEqual({
+    from: 4,
+    until: 10,
+  });
+  expect(listedRange([message(9)], "n3")).toBeUndefined();
 });

@@ -4,7 +4,10 @@ import type { Status } from "../../../status/states";
 /**
  * The sinks that have not processed a message yet; `undefined` if its sequence number is from another run.
  */
-export function waitsFor(message: RetainedMessage, status: Status | null | undefined): string[] | undefined {
+export function pendingSinks(
+  message: RetainedMessage,
+  status: Status | null | undefined,
+): string[] | undefined {
   if (!status || status.node !== message.node || status.epoch !== message.epoch) return undefined;
   return status.sinks.filter((sink) => sink.next <= message.seq).map((sink) => sink.id);
 }
@@ -16,7 +19,7 @@ export interface SequenceRange {
 }
 
 /** The range to resend: the listed messages on the node that runs the workflow. */
-export function listed(
+export function listedRange(
   messages: readonly RetainedMessage[],
   node: string | null | undefined,
 ): SequenceRange | undefined {
@@ -25,7 +28,10 @@ export function listed(
 }
 
 /** A node's lowest sequence number in the time range, if messages older than the listed ones may match. */
-export function older(pages: readonly RetainedPage[], node: string | null | undefined): number | undefined {
-  const part = pages.flatMap((page) => page.parts).findLast((each) => each.node === node);
+export function oldestSequence(
+  pages: readonly RetainedPage[],
+  node: string | null | undefined,
+): number | undefined {
+  const part = pages.flatMap((page) => page.parts).findLast((item) => item.node === node);
   return part?.next == null ? undefined : (part.first ?? undefined);
 }

@@ -6,7 +6,7 @@ import { resnapshot } from "../../../api/workflows";
 import { Confirm } from "../../../components/Confirm";
 import { databaseText } from "../../../text/databases";
 
-const text = databaseText.copying;
+const text = databaseText.snapshot;
 
 /** Confirms a re-snapshot and selects its tables. */
 export function ResnapshotDialog({
@@ -20,7 +20,7 @@ export function ResnapshotDialog({
   onClose: () => void;
 }) {
   const [table, setTable] = useState("");
-  const copy = useMutation({
+  const start = useMutation({
     mutationFn: () => resnapshot(id, table === "" ? [] : [table]),
     onSuccess: () => {
       notifications.show({ message: text.done });
@@ -29,20 +29,20 @@ export function ResnapshotDialog({
   });
   return (
     <Confirm
-      title={text.ask(id)}
-      submit={text.go}
-      pending={copy.isPending}
-      error={copy.error}
-      onConfirm={() => copy.mutate()}
+      title={text.confirmTitle(id)}
+      submit={text.submit}
+      pending={start.isPending}
+      error={start.error}
+      onConfirm={() => start.mutate()}
       onClose={onClose}
     >
       <Text size="sm">{text.effect}</Text>
       <NativeSelect
-        label={text.which}
+        label={text.tablesLabel}
         value={table}
         onChange={(event) => setTable(event.currentTarget.value)}
         data={[
-          { value: "", label: text.every },
+          { value: "", label: text.allTables },
           ...tables.filter((name) => !name.endsWith(".*")).map((name) => ({ value: name, label: name })),
         ]}
       />

@@ -8,29 +8,29 @@ import type { Graph } from "../../../editor/graph";
 import type { Schema } from "../../../forms/schema";
 import { member, scalar } from "../../../format/exact";
 import { grouped } from "../../../format/numbers";
-import { span } from "../../../format/time";
+import { formatDuration } from "../../../format/time";
 import { ActionButton } from "../../../components/Action";
 import { ServerMessage } from "../../../components/ServerMessage";
 import { databaseText } from "../../../text/databases";
 import { reportOf, type Progress as Far } from "./report";
 
-const CopyAgain = lazy(() =>
+const ResnapshotDialog = lazy(() =>
   import("./ResnapshotDialog").then((module) => ({ default: module.ResnapshotDialog })),
 );
 
-const text = databaseText.copying;
+const text = databaseText.snapshot;
 
 /** A CDC source's status, snapshot progress and re-snapshot action. */
 export function SnapshotStatus({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
   const source = graph.nodes.find((node) => node.type === "source")?.ref_id ?? "";
   const sourceQuery = useQuery({ ...connectionQuery("sources", source), enabled: source !== "" });
   const metrics = useLive((live) => live.metricsByWorkflow[workflow.id]);
-  const [isAsked, setAsked] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const type = sourceQuery.data && scalar(member(sourceQuery.data.document, "type"));
   const { data: connector } = useQuery({ ...connectorQuery("source", type ?? ""), enabled: Boolean(type) });
-  const copies = (connector?.schema as Schema | undefined)?.properties?.["snapshot"] !== undefined;
+  const supportsSnapshots = (connector?.schema as Schema | undefined)?.properties?.["snapshot"] !== undefined;
   const status = metrics?.status ?? workflow.status;
-  if (!copies || !workflow.active || status?.state !== "running") return null;
+  if (!supportsSnapshots || !workflow.active || status?.state !== "running") return null;
   // Use the node's clock, which also recorded the snapshot's start.
   const report = reportOf(status.source?.report, status.at_ms);
   const tables = member(member(sourceQuery.data?.document, "config"), "tables");
@@ -41,28 +41,33 @@ export function SnapshotStatus({ workflow, graph }: { workflow: Workflow; graph:
           <Title order={2}>{databaseText.source.title}</Title>
           {report && (
             <Text size="sm">
-              {[report.phase, ...report.figures.map(([name, value]) => `${name}: ${value}`)]
+              {[report.phase, ...report.metrics.map(([name, value]) => `${name}: ${value}`)]
                 .filter(Boolean)
                 .join(" · ")}
             </Text>
           )}
         </Stack>
-        <ActionButton operation="takeSnapshot" variant="default" size="xs" onClick={() => setAsked(true)}>
-          {text.again}
+        <ActionButton
+          operation="takeSnapshot"
+          variant="default"
+          size="xs"
+          onClick={() => setConfirming(true)}
+        >
+          {text.resnapshot}
         </ActionButton>
       </Group>
-      {report?.progress && <Bar progress={report.progress} />}
+      {report?.progress && <SnapshotProgress progress={report.progress} />}
       {report?.warning !== undefined && (
         <Alert color="yellow" mt="xs">
           <ServerMessage>{report.warning}</ServerMessage>
         </Alert>
       )}
       <Suspense>
-        {isAsked && (
-          <CopyAgain
+        {isConfirming && (
+          <ResnapshotDialog
             id={workflow.id}
             tables={Array.isArray(tables) ? tables.map(scalar) : []}
-            onClose={() => setAsked(false)}
+            onClose={() => setConfirming(false)}
           />
         )}
       </Suspense>
@@ -70,18 +75,18 @@ export function SnapshotStatus({ workflow, graph }: { workflow: Workflow; graph:
   );
 }
 
-function Bar({ progress }: { progress: Far }) {
-  const { rowsDone, rows, tablesDone, tables, share, leftMs } = progress;
-  const percent = share === undefined ? undefined : Math.floor(share * 100);
+function SnapshotProgress({ progress }: { progress: Far }) {
+  const { rowsDone, rows, tablesDone, tables, fraction, remainingMs } = progress;
+  const percent = fraction === undefined ? undefined : Math.floor(fraction * 100);
   const parts = [
     percent === undefined ? "" : `${percent} %`,
     text.rows(grouped(rowsDone), grouped(rows)),
     text.tables(tablesDone, tables),
-    leftMs === undefined ? "" : text.left(span(leftMs)),
+    remainingMs === undefined ? "" : text.remaining(formatDuration(remainingMs)),
   ];
   return (
     <Stack gap={4} mt="xs">
-      <Progress value={percent ?? 100} animated={percent === undefined} aria-label={text.bar} />
+      <Progress value={percent ?? 100} animated={percent === undefined} aria-label={text.progressLabel} />
       <Text size="sm" c="dimmed">
         {parts.filter(Boolean).join(" · ")}
       </Text>

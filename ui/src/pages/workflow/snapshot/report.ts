@@ -1,5 +1,5 @@
 import { bytes } from "../../../format/numbers";
-import { span } from "../../../format/time";
+import { formatDuration } from "../../../format/time";
 import { databaseText } from "../../../text/databases";
 
 /** Snapshot progress. */
@@ -9,9 +9,9 @@ export interface Progress {
   readonly tablesDone: number;
   readonly tables: number;
   /** The fraction of rows copied, from 0 to 1; `undefined` if the total is unknown. */
-  readonly share: number | undefined;
+  readonly fraction: number | undefined;
   /** The remaining time at the average rate so far; `undefined` until it can be estimated. */
-  readonly leftMs: number | undefined;
+  readonly remainingMs: number | undefined;
 }
 
 /** A running source's status report. */
@@ -19,16 +19,19 @@ export interface Report {
   readonly phase: string;
   readonly warning: string | undefined;
   readonly progress: Progress | undefined;
-  readonly figures: readonly (readonly [string, string])[];
+  readonly metrics: readonly (readonly [string, string])[];
 }
 
 /** Estimates over shorter periods are too unstable. */
-const KNOWN_MS_MIN = 3_000;
+const ESTIMATE_AFTER_MS = 3_000;
 
 const GAUGES: Readonly<Record<string, (value: number) => readonly [string, string]>> = {
   retained_bytes: (value) => [databaseText.source.retained, bytes(value)],
-  left_bytes: (value) => [databaseText.source.left, bytes(value)],
-  last_change_age_seconds: (value) => [databaseText.source.age, databaseText.source.ago(span(value * 1000))],
+  left_bytes: (value) => [databaseText.source.remaining, bytes(value)],
+  last_change_age_seconds: (value) => [
+    databaseText.source.age,
+    databaseText.source.ago(formatDuration(value * 1000)),
+  ],
 };
 
 type Members = Readonly<Record<string, unknown>>;
@@ -44,7 +47,7 @@ export function reportOf(raw: unknown, nowMs: number): Report | undefined {
     phase: textOf(raw["phase"]) ?? "",
     warning: textOf(raw["warning"]),
     progress: isMembers(raw["snapshot"]) ? progressOf(raw["snapshot"], nowMs) : undefined,
-    figures: gauges.flatMap((gauge) => {
+    metrics: gauges.flatMap((gauge) => {
       const formatGauge = GAUGES[textOf(gauge["name"]) ?? ""];
       return formatGauge ? [formatGauge(numberOf(gauge["value"]))] : [];
     }),
@@ -53,15 +56,15 @@ export function reportOf(raw: unknown, nowMs: number): Report | undefined {
 
 function progressOf(snapshot: Members, nowMs: number): Progress {
   const [rowsDone, rows] = [numberOf(snapshot["rows_done"]), numberOf(snapshot["rows"])];
-  const passedMs = nowMs - numberOf(snapshot["began_ms"]);
-  const isKnown = rowsDone > 0 && rows > 0 && passedMs >= KNOWN_MS_MIN;
+  const elapsedMs = nowMs - numberOf(snapshot["began_ms"]);
+  const isKnown = rowsDone > 0 && rows > 0 && elapsedMs >= ESTIMATE_AFTER_MS;
   return {
     rowsDone,
     // Row totals are estimates, and more rows may arrive during the snapshot.
     rows: Math.max(rows, rowsDone),
     tablesDone: numberOf(snapshot["tables_done"]),
     tables: numberOf(snapshot["tables"]),
-    share: rows > 0 ? Math.min(1, rowsDone / rows) : undefined,
-    leftMs: isKnown ? (passedMs / rowsDone) * Math.max(0, rows - rowsDone) : undefined,
+    fraction: rows > 0 ? Math.min(1, rowsDone / rows) : undefined,
+    remainingMs: isKnown ? (elapsedMs / rowsDone) * Math.max(0, rows - rowsDone) : undefined,
   };
 }

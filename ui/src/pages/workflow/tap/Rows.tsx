@@ -11,24 +11,24 @@ const text = liveText.tap;
 /** Maximum payload characters per row. Clicking a row shows the rest. */
 const LINE_CHARS_MAX = 300;
 
-/** The tapped messages. `onRead` reports when hover or focus enters or leaves the list. */
+/** The tapped messages. `onReadingChange` reports when hover or focus enters or leaves the list. */
 export function Rows({
   rows,
   onOpen,
-  onRead,
+  onReadingChange,
 }: {
   rows: readonly Row[];
   onOpen: (row: Row) => void;
-  onRead: (isRead: boolean) => void;
+  onReadingChange: (isReading: boolean) => void;
 }) {
   return (
     <ul
       className={classes["rows"]}
       aria-label={text.rows}
-      onPointerEnter={() => onRead(true)}
-      onPointerLeave={(event) => onRead(event.currentTarget.contains(document.activeElement))}
-      onFocus={() => onRead(true)}
-      onBlur={(event) => onRead(event.currentTarget.matches(":hover"))}
+      onPointerEnter={() => onReadingChange(true)}
+      onPointerLeave={(event) => onReadingChange(event.currentTarget.contains(document.activeElement))}
+      onFocus={() => onReadingChange(true)}
+      onBlur={(event) => onReadingChange(event.currentTarget.matches(":hover"))}
     >
       {rows.map((row) => (
         <Line key={row.seq} row={row} onOpen={onOpen} />

@@ -4,7 +4,7 @@ import { useEffect, useState } from "react";
 import { useNow } from "../../../app/clock";
 import type { GraphEdge } from "../../../editor/graph";
 import { count, rate } from "../../../format/numbers";
-import { span } from "../../../format/time";
+import { formatDuration } from "../../../format/time";
 import { ErrorAlert } from "../../../components/ErrorAlert";
 import { liveText } from "../../../text/live";
 import { rates, type Row, type Tap } from "./sample";
@@ -18,7 +18,7 @@ export function TapPanel({
   workflow,
   edge,
   contains,
-  isHeld,
+  isTracing,
   onContains,
   onOpen,
 }: {
@@ -26,24 +26,24 @@ export function TapPanel({
   edge: GraphEdge;
   contains: string | undefined;
   /** A message is being traced, so the list is paused. */
-  isHeld: boolean;
+  isTracing: boolean;
   onContains: (text: string | undefined) => void;
   onOpen: (row: Row) => void;
 }) {
-  const { tap, isOpen, error, hold, restart } = useTap(workflow, edge.id, contains);
+  const { tap, isOpen, error, freeze, restart } = useTap(workflow, edge.id, contains);
   const [isPaused, setPaused] = useState(false);
-  const [isRead, setRead] = useState(false);
-  useEffect(() => hold(isPaused || isRead || isHeld), [hold, isPaused, isRead, isHeld]);
+  const [isReading, setReading] = useState(false);
+  useEffect(() => freeze(isPaused || isReading || isTracing), [freeze, isPaused, isReading, isTracing]);
   return (
     <Stack gap="xs">
       <Filter value={contains} onChange={onContains} />
       <Group gap="xs">
         <Button size="xs" variant={isPaused ? "filled" : "default"} onClick={() => setPaused(!isPaused)}>
-          {isPaused ? text.follow : text.pause}
+          {isPaused ? text.resume : text.pause}
         </Button>
         <Text size="sm" role="status">
-          {tap.isStill ? (isPaused ? text.paused : text.still) : ""}{" "}
-          {tap.fresh.length > 0 && text.fresh(count(tap.fresh.length))}
+          {tap.isFrozen ? (isPaused ? text.paused : text.autoPaused) : ""}{" "}
+          {tap.buffered.length > 0 && text.newCount(count(tap.buffered.length))}
         </Text>
       </Group>
       {error != null && <ErrorAlert error={error} retry={restart} />}
@@ -52,14 +52,14 @@ export function TapPanel({
           <Group gap="xs">
             {text.ended(tap.end)}
             <Button size="xs" variant="light" onClick={restart}>
-              {text.again}
+              {text.reconnect}
             </Button>
           </Group>
         </Alert>
       ) : (
         error == null && <TapRate tap={tap} isOpen={isOpen} />
       )}
-      <Rows rows={tap.rows} onOpen={onOpen} onRead={setRead} />
+      <Rows rows={tap.rows} onOpen={onOpen} onReadingChange={setReading} />
     </Stack>
   );
 }
@@ -69,14 +69,14 @@ function TapRate({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
   const now = useNow();
   const [openedMs] = useState(now);
   const currentRates = rates(tap, now);
-  const silentMs = now - (tap.lastMs ?? openedMs);
+  const idleMs = now - (tap.lastMs ?? openedMs);
   const lines = !isOpen
-    ? [text.opening]
+    ? [text.connecting]
     : [
         currentRates && currentRates.seen > 0
           ? text.rates(count(Math.round(currentRates.shown)), rate(currentRates.seen))
           : "",
-        silentMs > 5_000 ? text.nothing(span(silentMs)) : tap.lastMs === undefined ? text.listening : "",
+        idleMs > 5_000 ? text.idle(formatDuration(idleMs)) : tap.lastMs === undefined ? text.listening : "",
         tap.dropped > 0 ? text.dropped(count(tap.dropped)) : "",
       ];
   return (
@@ -94,16 +94,16 @@ function Filter({
   value: string | undefined;
   onChange: (text: string | undefined) => void;
 }) {
-  const [typed, setTyped] = useState(value ?? "");
+  const [inputText, setInputText] = useState(value ?? "");
   const send = useDebouncedCallback((next: string) => onChange(next === "" ? undefined : next), 400);
   return (
     <TextInput
       label={text.filter}
       size="xs"
-      value={typed}
+      value={inputText}
       maxLength={200}
       onChange={(event) => {
-        setTyped(event.currentTarget.value);
+        setInputText(event.currentTarget.value);
         send(event.currentTarget.value);
       }}
     />

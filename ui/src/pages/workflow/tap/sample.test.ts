@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { arrived, counted, EMPTY, held, rates, ROWS_MAX, type Row } from "./sample";
+import { addMessages, addCounts, EMPTY, setFrozen, rates, ROWS_MAX, type Row } from "./sample";
 
 const row = (seq: number): Row => ({
   seq,
@@ -9,31 +9,31 @@ const row = (seq: number): Row => ({
   message: { id: `m${seq}`, operation: "event", payload: "{}" },
 });
 const rows = (from: number, count: number) => Array.from({ length: count }, (_, index) => row(from + index));
-const numbers = (all: readonly Row[]) => all.map((each) => each.seq);
+const numbers = (all: readonly Row[]) => all.map((item) => item.seq);
 
 describe("live tap", () => {
   test("buffers rows while paused and shows them on resume", () => {
-    const still = held(arrived(EMPTY, rows(1, 2), 0), true);
-    const meanwhile = arrived(still, rows(3, 2), 0);
-    expect(numbers(meanwhile.rows)).toEqual([2, 1]);
-    expect(meanwhile.fresh).toHaveLength(2);
-    expect(numbers(held(meanwhile, false).rows)).toEqual([4, 3, 2, 1]);
+    const frozen = setFrozen(addMessages(EMPTY, rows(1, 2), 0), true);
+    const buffered = addMessages(frozen, rows(3, 2), 0);
+    expect(numbers(buffered.rows)).toEqual([2, 1]);
+    expect(buffered.buffered).toHaveLength(2);
+    expect(numbers(setFrozen(buffered, false).rows)).toEqual([4, 3, 2, 1]);
   });
 
   test("keeps only the newest 200 rows, even while paused (D15)", () => {
-    const full = arrived(EMPTY, rows(1, 500), 0);
+    const full = addMessages(EMPTY, rows(1, 500), 0);
     expect([full.rows.length, full.rows[0]?.seq]).toEqual([ROWS_MAX, 500]);
-    const waiting = arrived(held(full, true), rows(501, 500), 0);
-    expect([waiting.fresh.length, waiting.fresh[0]?.seq]).toEqual([ROWS_MAX, 1000]);
-    expect(held(waiting, false).rows).toHaveLength(ROWS_MAX);
+    const waiting = addMessages(setFrozen(full, true), rows(501, 500), 0);
+    expect([waiting.buffered.length, waiting.buffered[0]?.seq]).toEqual([ROWS_MAX, 1000]);
+    expect(setFrozen(waiting, false).rows).toHaveLength(ROWS_MAX);
   });
 });
 
 test("reports shown and total rates per second, ignoring old counts", () => {
   const count = (seen: number, shown: number) => ({ seen, shown, dropped: seen - shown });
-  const one = counted(EMPTY, count(0, 0), 1000);
+  const one = addCounts(EMPTY, count(0, 0), 1000);
   expect(rates(one, 1000)).toBeUndefined();
-  const two = counted(one, count(8620, 40), 3000);
+  const two = addCounts(one, count(8620, 40), 3000);
   expect(rates(two, 3000)).toEqual({ shown: 20, seen: 4310 });
   expect([two.dropped, rates(two, 9000)]).toEqual([8580, { shown: 0, seen: 0 }]);
 });

@@ -17,8 +17,8 @@ interface Counted extends Pick<Schemas["TapCount"], "seen" | "shown"> {
 export interface Tap {
   readonly rows: readonly Row[];
   /** Rows buffered while paused. */
-  readonly fresh: readonly Row[];
-  readonly isStill: boolean;
+  readonly buffered: readonly Row[];
+  readonly isFrozen: boolean;
   /** Messages skipped because the rate was too high. */
   readonly dropped: number;
   readonly counts: readonly Counted[];
@@ -30,8 +30,8 @@ export interface Tap {
 
 export const EMPTY: Tap = {
   rows: [],
-  fresh: [],
-  isStill: false,
+  buffered: [],
+  isFrozen: false,
   dropped: 0,
   counts: [],
   lastMs: undefined,
@@ -39,22 +39,22 @@ export const EMPTY: Tap = {
 };
 
 /** Adds messages. While paused they are buffered, so that the visible rows do not move. */
-export function arrived(tap: Tap, messages: readonly Row[], nowMs: number): Tap {
-  const joined = (rows: readonly Row[]) => [...messages.toReversed(), ...rows].slice(0, ROWS_MAX);
-  const part = tap.isStill ? { fresh: joined(tap.fresh) } : { rows: joined(tap.rows) };
-  return { ...tap, ...part, lastMs: nowMs };
+export function addMessages(tap: Tap, messages: readonly Row[], nowMs: number): Tap {
+  const prepend = (rows: readonly Row[]) => [...messages.toReversed(), ...rows].slice(0, ROWS_MAX);
+  const update = tap.isFrozen ? { buffered: prepend(tap.buffered) } : { rows: prepend(tap.rows) };
+  return { ...tap, ...update, lastMs: nowMs };
 }
 
 /** Pauses the list, or resumes it and shows the buffered rows. */
-export function held(tap: Tap, isStill: boolean): Tap {
-  if (isStill === tap.isStill) return tap;
-  if (isStill) return { ...tap, isStill };
-  return { ...tap, isStill, rows: [...tap.fresh, ...tap.rows].slice(0, ROWS_MAX), fresh: [] };
+export function setFrozen(tap: Tap, isFrozen: boolean): Tap {
+  if (isFrozen === tap.isFrozen) return tap;
+  if (isFrozen) return { ...tap, isFrozen };
+  return { ...tap, isFrozen, rows: [...tap.buffered, ...tap.rows].slice(0, ROWS_MAX), buffered: [] };
 }
 
 /** Records how many messages were seen and how many were sent. */
-export function counted(tap: Tap, { seen, shown, dropped }: Schemas["TapCount"], nowMs: number): Tap {
-  const recent = tap.counts.filter((each) => nowMs - each.atMs <= WINDOW_MS);
+export function addCounts(tap: Tap, { seen, shown, dropped }: Schemas["TapCount"], nowMs: number): Tap {
+  const recent = tap.counts.filter((count) => nowMs - count.atMs <= WINDOW_MS);
   return { ...tap, dropped, counts: [...recent, { atMs: nowMs, seen, shown }] };
 }
 

@@ -1,18 +1,18 @@
 import { useCallback, useEffect, useState } from "react";
 import { tap } from "../../../api/tap";
-import { arrived, counted, EMPTY, ended, held, type Tap } from "./sample";
+import { addMessages, addCounts, EMPTY, ended, setFrozen, type Tap } from "./sample";
 
-interface Tapped {
+interface TapState {
   readonly tap: Tap;
   /** Whether the tap is connected and receiving. */
   readonly isOpen: boolean;
   readonly error: unknown;
-  readonly hold: (isStill: boolean) => void;
+  readonly freeze: (isFrozen: boolean) => void;
   readonly restart: () => void;
 }
 
 /** Taps an edge while the component is mounted. */
-export function useTap(workflow: string, edge: string, contains: string | undefined): Tapped {
+export function useTap(workflow: string, edge: string, contains: string | undefined): TapState {
   const [state, setState] = useState(EMPTY);
   const [isOpen, setOpen] = useState(false);
   const [error, setError] = useState<unknown>();
@@ -27,8 +27,10 @@ export function useTap(workflow: string, edge: string, contains: string | undefi
           const nowMs = Date.now();
           setOpen(true);
           setState((before) => {
-            if (event.kind === "messages") return arrived(before, event.messages, nowMs);
-            return event.kind === "count" ? counted(before, event.count, nowMs) : ended(before, event.reason);
+            if (event.kind === "messages") return addMessages(before, event.messages, nowMs);
+            return event.kind === "count"
+              ? addCounts(before, event.count, nowMs)
+              : ended(before, event.reason);
           });
         }
         setState((before) => ended(before, before.end ?? ""));
@@ -40,11 +42,11 @@ export function useTap(workflow: string, edge: string, contains: string | undefi
     return () => stop.abort();
   }, [workflow, edge, contains, attempt]);
 
-  const hold = useCallback((isStill: boolean) => setState((before) => held(before, isStill)), []);
+  const freeze = useCallback((isFrozen: boolean) => setState((before) => setFrozen(before, isFrozen)), []);
   const restart = useCallback(() => {
-    setState((before) => ({ ...EMPTY, isStill: before.isStill }));
+    setState((before) => ({ ...EMPTY, isFrozen: before.isFrozen }));
     setError(undefined);
     setAttempt((before) => before + 1);
   }, []);
-  return { tap: state, isOpen, error, hold, restart };
+  return { tap: state, isOpen, error, freeze, restart };
 }

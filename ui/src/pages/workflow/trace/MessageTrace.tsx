@@ -2,7 +2,7 @@ import { Stack, Text, Title } from "@mantine/core";
 import { useEffect } from "react";
 import { Facts } from "../../../components/Facts";
 import { Loaded } from "../../../components/Loaded";
-import { At } from "../../../components/Time";
+import { Timestamp } from "../../../components/Time";
 import { traceText as text } from "../../../text/trace";
 import { Deliveries } from "./Deliveries";
 import { pathOf, type Path } from "./path";
@@ -13,15 +13,15 @@ import { useMessageTrace, type TracedMessage } from "./useMessageTrace";
 /** A message trace: each step's result and each sink's delivery status. */
 export function MessageTrace({
   id,
-  followed,
+  traced,
   onPath,
 }: {
   id: string;
-  followed: TracedMessage;
+  traced: TracedMessage;
   onPath: (path: Path | undefined) => void;
 }) {
-  const { message, entered } = followed;
-  const { version, isWhole, trace, seq, known } = useMessageTrace(id, followed);
+  const { message, original } = traced;
+  const { version, isComplete, trace, seq, deliveries } = useMessageTrace(id, traced);
   const steps = trace.data?.steps;
   useEffect(() => {
     onPath(steps && pathOf(steps));
@@ -31,21 +31,23 @@ export function MessageTrace({
     <Stack gap="sm" data-testid="journey">
       <Facts
         facts={[
-          [text.came, <At key="came" ms={message.at_ms} />],
-          [text.number, seq === undefined ? "–" : text.seq(seq)],
+          [text.received, <Timestamp key="came" ms={message.at_ms} />],
+          [text.sequenceNumber, seq === undefined ? "–" : text.seq(seq)],
         ]}
       />
       <Title order={3}>{text.sinks}</Title>
-      <Deliveries id={id} known={known} />
+      <Deliveries id={id} deliveries={deliveries} />
       {version === undefined && <Text size="sm">{text.stopped}</Text>}
-      {!isWhole && <Text size="sm">{entered ? text.cut(entered.truncated ?? 0) : text.late}</Text>}
-      {version !== undefined && entered && isWhole && (
+      {!isComplete && (
+        <Text size="sm">{original ? text.truncated(original.truncated ?? 0) : text.originalNotStored}</Text>
+      )}
+      {version !== undefined && original && isComplete && (
         <>
-          <Title order={3}>{text.way(version)}</Title>
+          <Title order={3}>{text.traceTitle(version)}</Title>
           <Text size="xs" c="dimmed">
-            {text.computed} {entered.payload.includes('"***"') && text.masked}
+            {text.recomputed} {original.payload.includes('"***"') && text.masked}
           </Text>
-          <Loaded query={trace}>{(found) => <Steps trace={found} />}</Loaded>
+          <Loaded query={trace}>{(data) => <Steps trace={data} />}</Loaded>
         </>
       )}
       <Payload message={message} />

@@ -6,7 +6,7 @@ import { ServerMessage } from "../../../components/ServerMessage";
 import { pathAt } from "../../../format/path";
 import { traceText as text } from "../../../text/trace";
 import { indented } from "../../dead-letters/payload";
-import { changed } from "./path";
+import { stepChanges } from "./path";
 
 type TraceStep = Schemas["TraceStep"];
 
@@ -28,15 +28,15 @@ export function Steps({ trace }: { trace: Schemas["Trace"] }) {
 
 function Step({ step }: { step: TraceStep }) {
   const { node, type, outcome, outputs, error, input } = step;
-  const differs = changed(step);
+  const stepDiff = stepChanges(step);
   const [output] = outputs;
-  const branches = outputs.flatMap((each) => each.branch ?? []);
-  const isOver = output !== undefined && outputs.every(({ edge }) => edge == null);
-  const outcomeText = differs === undefined ? text.rewritten : text.changed(differs.length);
+  const branches = outputs.flatMap((output) => output.branch ?? []);
+  const isDeadEnd = output !== undefined && outputs.every(({ edge }) => edge == null);
+  const outcomeText = stepDiff === undefined ? text.rewritten : text.changed(stepDiff.length);
   return (
     <>
       <b>{node}</b> <Text span size="xs" c="dimmed">{`${type} `}</Text>
-      {text.outcome[isOver ? "ended" : outcome]}
+      {text.outcome[isDeadEnd ? "ended" : outcome]}
       {outcome === "passed" && `, ${outcomeText}`}
       {branches.length > 0 && ` (${[...new Set(branches)].join(", ")})`}
       {error && (
@@ -44,14 +44,14 @@ function Step({ step }: { step: TraceStep }) {
           <ServerMessage>{error.message}</ServerMessage>
         </Text>
       )}
-      {differs && differs.length > 0 && <Changes changes={differs} />}
-      {output && (differs === undefined || differs.length > 0) && (
+      {stepDiff && stepDiff.length > 0 && <Changes changes={stepDiff} />}
+      {output && (stepDiff === undefined || stepDiff.length > 0) && (
         <details>
-          <summary>{text.whole}</summary>
+          <summary>{text.fullDiff}</summary>
           <Diff
             before={indented(input.payload)}
             after={indented(output.message.payload)}
-            label={`${node}: ${text.whole}`}
+            label={`${node}: ${text.fullDiff}`}
           />
         </details>
       )}
@@ -75,17 +75,17 @@ function Changes({ changes }: { changes: readonly JsonChange[] }) {
     <Table fz="xs" layout="fixed" withRowBorders={false} verticalSpacing={2}>
       <Table.Thead>
         <Table.Tr>
-          <Table.Th>{text.where}</Table.Th>
-          <Table.Th>{text.was}</Table.Th>
-          <Table.Th>{text.is}</Table.Th>
+          <Table.Th>{text.field}</Table.Th>
+          <Table.Th>{text.before}</Table.Th>
+          <Table.Th>{text.after}</Table.Th>
         </Table.Tr>
       </Table.Thead>
       <Table.Tbody>
-        {changes.map(({ pointer, was, is }) => (
+        {changes.map(({ pointer, before, after }) => (
           <Table.Tr key={pointer}>
             <Table.Td style={{ overflowWrap: "anywhere" }}>{pathAt(pointer) || text.payload}</Table.Td>
-            <Table.Td>{value(was, "−")}</Table.Td>
-            <Table.Td>{value(is, "+")}</Table.Td>
+            <Table.Td>{value(before, "−")}</Table.Td>
+            <Table.Td>{value(after, "+")}</Table.Td>
           </Table.Tr>
         ))}
       </Table.Tbody>

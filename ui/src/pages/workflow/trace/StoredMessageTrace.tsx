@@ -1,6 +1,6 @@
 import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import { letterQuery, lettersQuery, type DeadLetter } from "../../../api/deadLetters";
+import { deadLetterQuery, deadLettersQuery, type DeadLetter } from "../../../api/deadLetters";
 import type { Graph } from "../../../editor/graph";
 import { Empty } from "../../../components/Empty";
 import { Loaded } from "../../../components/Loaded";
@@ -11,7 +11,7 @@ import { isUnchangedAt, type Path } from "./path";
 import { viewOf } from "./sample";
 import type { TracedMessage } from "./useMessageTrace";
 
-const text = traceText.found;
+const text = traceText.lookup;
 
 interface Props {
   readonly id: string;
@@ -21,15 +21,15 @@ interface Props {
 
 /** The trace of a dead letter's message. */
 export function DeadLetterTrace({ id, graph, node, seq, onPath }: Props & { node: string; seq: number }) {
-  const query = useQuery(letterQuery(id, node, seq));
+  const query = useQuery(deadLetterQuery(id, node, seq));
   return (
     <Loaded query={query}>
-      {(found) => {
-        const followed = followedOf(found, graph);
-        return followed ? (
-          <MessageTrace id={id} followed={followed} onPath={onPath} />
+      {(data) => {
+        const traced = tracedMessageOf(data, graph);
+        return traced ? (
+          <MessageTrace id={id} traced={traced} onPath={onPath} />
         ) : (
-          <Text size="sm">{traceText.nothing}</Text>
+          <Text size="sm">{traceText.noMessage}</Text>
         );
       }}
     </Loaded>
@@ -40,18 +40,18 @@ export function DeadLetterTrace({ id, graph, node, seq, onPath }: Props & { node
  * A message rejected by a sink is stored as the sink received it. That equals the original only if no
  * upstream step modifies it.
  */
-function followedOf(deadLetter: DeadLetter, graph: Graph): TracedMessage | undefined {
+function tracedMessageOf(deadLetter: DeadLetter, graph: Graph): TracedMessage | undefined {
   const message = viewOf(deadLetter);
   if (!message) return undefined;
   const { at, id } = deadLetter.origin;
   const sink = graph.nodes.find((node) => node.type === "sink" && node.ref_id === id);
-  const isAsItCame = at === "node" || (sink !== undefined && isUnchangedAt(graph, sink.id));
-  return { message, entered: isAsItCame ? message : undefined };
+  const isOriginal = at === "node" || (sink !== undefined && isUnchangedAt(graph, sink.id));
+  return { message, original: isOriginal ? message : undefined };
 }
 
 /** The trace of a message known only by ID, looked up among stored messages. */
 export function TraceById({ id, graph, message, onPath }: Props & { message: string }) {
-  const query = useQuery(lettersQuery(id, { message, closed: true }, { limit: 100 }));
+  const query = useQuery(deadLettersQuery(id, { message, closed: true }, { limit: 100 }));
   return (
     <Loaded query={query}>
       {(page) => {
@@ -64,7 +64,7 @@ export function TraceById({ id, graph, message, onPath }: Props & { message: str
         const unresponsive = unresponsiveNodes(page);
         return (
           <Empty title={text.none}>
-            {text.noneHint} {unresponsive.length > 0 && text.silent(unresponsive.join(", "))}
+            {text.noneHint} {unresponsive.length > 0 && text.unresponsive(unresponsive.join(", "))}
           </Empty>
         );
       }}

@@ -67,19 +67,19 @@ const trace: Schemas["Trace"] = {
 };
 
 const deliveriesWith = (more: Partial<DeliveryEvidence>) =>
-  deliveries({ status, seq: 7, trace, graph, letters: [], ...more });
-const kinds = (more: Partial<DeliveryEvidence>) => deliveriesWith(more).map((each) => each.kind);
+  deliveries({ status, seq: 7, trace, graph, deadLetters: [], ...more });
+const kinds = (more: Partial<DeliveryEvidence>) => deliveriesWith(more).map((item) => item.kind);
 
 test("each sink's status comes from its own cursor (D1)", () => {
-  expect(kinds({})).toEqual(["delivered", "waits", "filtered"]);
-  expect(deliveriesWith({})[1]).toEqual({ sink: "http", kind: "waits", before: 2 });
+  expect(kinds({})).toEqual(["delivered", "pending", "filtered"]);
+  expect(deliveriesWith({})[1]).toEqual({ sink: "http", kind: "pending", before: 2 });
 });
 
 test("a cursor past a filtered message is not a delivery, and the filter is named", () => {
   expect(deliveriesWith({})[2]).toEqual({
     sink: "archive",
     kind: "filtered",
-    by: { node: "large", branch: "true", goesOn: true },
+    by: { node: "large", branch: "true", isConnected: true },
   });
   const real = step("real", "filter", { outcome: "dropped" });
   const filtered: Graph = {
@@ -92,11 +92,11 @@ test("a cursor past a filtered message is not a delivery, and the filter is name
 });
 
 test("a message ends at a condition whose branch is not connected", () => {
-  const missing = { ...graph, edges: graph.edges.filter((each) => each.target_id !== "to-http") };
+  const missing = { ...graph, edges: graph.edges.filter((edge) => edge.target_id !== "to-http") };
   const ended = { ...large, outputs: [{ branch: "true", message }] };
-  const way = { ...trace, steps: [step("in", "source"), ended], sinks: ["file"] };
-  const by = { node: "large", branch: "true", goesOn: false };
-  expect(deliveriesWith({ graph: missing, trace: way })[2]).toEqual({
+  const route = { ...trace, steps: [step("in", "source"), ended], sinks: ["file"] };
+  const by = { node: "large", branch: "true", isConnected: false };
+  expect(deliveriesWith({ graph: missing, trace: route })[2]).toEqual({
     sink: "archive",
     kind: "filtered",
     by,
@@ -104,36 +104,36 @@ test("a message ends at a condition whose branch is not connected", () => {
 });
 
 test("a cursor past a dead letter is not a delivery (I3)", () => {
-  expect(kinds({ letters: [deadLetter] })).toEqual(["dead", "waits", "filtered"]);
+  expect(kinds({ deadLetters: [deadLetter] })).toEqual(["dead", "pending", "filtered"]);
   // A failing step creates a dead letter. Until that exists, the outcome is unknown.
   const failed = { ...trace, steps: [step("large", "condition", { outcome: "failed" })], sinks: [] };
-  expect(kinds({ trace: failed })).toEqual(["unknown", "waits", "unknown"]);
+  expect(kinds({ trace: failed })).toEqual(["unknown", "pending", "unknown"]);
 });
 
 test("an unknown status is not guessed", () => {
   expect(kinds({ seq: undefined })).toEqual(["unknown", "unknown", "filtered"]);
-  expect(kinds({ letters: undefined })).toEqual(["unknown", "waits", "filtered"]);
-  expect(kinds({ trace: undefined })).toEqual(["unknown", "waits", "unknown"]);
+  expect(kinds({ deadLetters: undefined })).toEqual(["unknown", "pending", "filtered"]);
+  expect(kinds({ trace: undefined })).toEqual(["unknown", "pending", "unknown"]);
   expect(kinds({ status: undefined })).toEqual([]);
 });
 
 test("a message has one overall outcome and a count of delivered sinks", () => {
-  const done = { ...status, sinks: status.sinks.map((each) => ({ ...each, next: 9 })) };
+  const done = { ...status, sinks: status.sinks.map((sink) => ({ ...sink, next: 9 })) };
   const by = ["large"];
-  expect(overallOutcome(deliveriesWith({}))).toEqual({ kind: "waits", delivered: 1, meant: 2, by });
+  expect(overallOutcome(deliveriesWith({}))).toEqual({ kind: "pending", delivered: 1, targets: 2, by });
   expect(overallOutcome(deliveriesWith({ status: done }))).toEqual({
     kind: "delivered",
     delivered: 2,
-    meant: 2,
+    targets: 2,
     by,
   });
-  const dead = deliveriesWith({ status: done, letters: [deadLetter] });
-  expect(overallOutcome(dead)).toEqual({ kind: "dead", delivered: 1, meant: 2, by });
+  const dead = deliveriesWith({ status: done, deadLetters: [deadLetter] });
+  expect(overallOutcome(dead)).toEqual({ kind: "dead", delivered: 1, targets: 2, by });
   const nowhere = { ...trace, steps: [{ ...large, outputs: [] }], sinks: [] };
   expect(overallOutcome(deliveriesWith({ trace: nowhere }))).toMatchObject({
     kind: "filtered",
     delivered: 0,
-    meant: 0,
+    targets: 0,
   });
   expect(overallOutcome([])).toBeUndefined();
 });

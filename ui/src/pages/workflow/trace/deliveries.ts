@@ -9,15 +9,15 @@ export interface Divergence {
   /** The branch that it took instead. */
   readonly branch: string | undefined;
   /** Whether that branch is connected. */
-  readonly goesOn: boolean;
+  readonly isConnected: boolean;
 }
 
 /** A message's status at one sink. It is never inferred from another sink or a later step (D1). */
 export type Delivery = { readonly sink: string } & (
   | { readonly kind: "delivered" }
   | { readonly kind: "filtered"; readonly by: Divergence | undefined }
-  | { readonly kind: "dead"; readonly letter: DeadLetter }
-  | { readonly kind: "waits"; readonly before: number }
+  | { readonly kind: "dead"; readonly deadLetter: DeadLetter }
+  | { readonly kind: "pending"; readonly before: number }
   | { readonly kind: "unknown" }
 );
 
@@ -30,39 +30,39 @@ export interface DeliveryEvidence {
   readonly trace: Schemas["Trace"] | undefined;
   readonly graph: Graph;
   /** The message's dead letters; `undefined` unless every node responded. */
-  readonly letters: readonly DeadLetter[] | undefined;
+  readonly deadLetters: readonly DeadLetter[] | undefined;
 }
 
 /** Finds the step at which a message left every path to a sink. */
-function parting(graph: Graph, trace: Schemas["Trace"], sink: string): Divergence | undefined {
-  const ends = graph.nodes.filter((node) => node.type === "sink" && node.ref_id === sink);
+function divergenceOf(graph: Graph, trace: Schemas["Trace"], sink: string): Divergence | undefined {
+  const sinkNodes = graph.nodes.filter((node) => node.type === "sink" && node.ref_id === sink);
   const last = trace.steps.findLast(({ node }) => {
     const next = downstreamOf(graph, node);
-    return ends.some(({ id }) => next.has(id));
+    return sinkNodes.some(({ id }) => next.has(id));
   });
   return (
     last && {
       node: last.node,
       branch: last.outputs.find((output) => output.branch)?.branch ?? undefined,
-      goesOn: last.outputs.some((output) => output.edge != null),
+      isConnected: last.outputs.some((output) => output.edge != null),
     }
   );
 }
 
 /** Determines a message's status at each sink. */
-export function deliveries({ status, seq, trace, graph, letters }: DeliveryEvidence): Delivery[] {
+export function deliveries({ status, seq, trace, graph, deadLetters }: DeliveryEvidence): Delivery[] {
   return (status?.sinks ?? []).map(({ id: sink, next }): Delivery => {
-    const deadLetter = letters?.find((each) => each.sinks.includes(sink));
-    if (deadLetter) return { sink, kind: "dead", letter: deadLetter };
-    const isMeant = trace?.sinks.includes(sink);
+    const deadLetter = deadLetters?.find((letter) => letter.sinks.includes(sink));
+    if (deadLetter) return { sink, kind: "dead", deadLetter };
+    const isTarget = trace?.sinks.includes(sink);
     const hasFailed = trace?.steps.some((step) => step.outcome === "failed") === true;
     // A failing step creates a dead letter. Until that exists, the outcome is unknown.
-    if (trace && !isMeant && !trace.more && !hasFailed)
-      return { sink, kind: "filtered", by: parting(graph, trace, sink) };
+    if (trace && !isTarget && !trace.more && !hasFailed)
+      return { sink, kind: "filtered", by: divergenceOf(graph, trace, sink) };
     if (seq === undefined) return { sink, kind: "unknown" };
-    if (next <= seq) return { sink, kind: "waits", before: seq - next };
+    if (next <= seq) return { sink, kind: "pending", before: seq - next };
     // A cursor also advances past dead letters, so all of them must be known (I3).
-    return letters && isMeant ? { sink, kind: "delivered" } : { sink, kind: "unknown" };
+    return deadLetters && isTarget ? { sink, kind: "delivered" } : { sink, kind: "unknown" };
   });
 }
 
@@ -70,20 +70,20 @@ export function deliveries({ status, seq, trace, graph, letters }: DeliveryEvide
 export interface OverallOutcome {
   readonly kind: Delivery["kind"];
   readonly delivered: number;
-  readonly meant: number;
+  readonly targets: number;
   /** The steps that filtered it out. */
   readonly by: readonly string[];
 }
 
 /** Outcome precedence: failed and pending outcomes come before completed ones. */
-const WORST = ["dead", "waits", "unknown", "delivered"] as const;
+const PRECEDENCE = ["dead", "pending", "unknown", "delivered"] as const;
 
 /** Summarizes the deliveries; `undefined` if no sink is known. */
 export function overallOutcome(all: readonly Delivery[]): OverallOutcome | undefined {
   if (all.length === 0) return undefined;
-  const unfiltered = all.filter((each) => each.kind !== "filtered");
-  const kind = WORST.find((each) => unfiltered.some((delivery) => delivery.kind === each)) ?? "filtered";
-  const delivered = unfiltered.filter((each) => each.kind === "delivered").length;
-  const by = all.flatMap((each) => (each.kind === "filtered" && each.by ? [each.by.node] : []));
-  return { kind, delivered, meant: unfiltered.length, by: [...new Set(by)] };
+  const unfiltered = all.filter((item) => item.kind !== "filtered");
+  const kind = PRECEDENCE.find((item) => unfiltered.some((delivery) => delivery.kind === item)) ?? "filtered";
+  const delivered = unfiltered.filter((item) => item.kind === "delivered").length;
+  const by = all.flatMap((item) => (item.kind === "filtered" && item.by ? [item.by.node] : []));
+  return { kind, delivered, targets: unfiltered.length, by: [...new Set(by)] };
 }

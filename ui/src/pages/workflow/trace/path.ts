@@ -1,15 +1,15 @@
 import type { Schemas } from "../../../api/client";
-import { changes, type JsonChange } from "../../../format/changes";
+import { diffJson, type JsonChange } from "../../../format/changes";
 import { parseExact } from "../../../format/exact";
 
 type TraceStep = Schemas["TraceStep"];
 
 /** The changes that a step made; `undefined` unless both input and output are JSON. */
-export function changed(step: TraceStep): readonly JsonChange[] | undefined {
+export function stepChanges(step: TraceStep): readonly JsonChange[] | undefined {
   const [output] = step.outputs;
   if (!output || output.message.payload === step.input.payload) return [];
   try {
-    return changes(parseExact(step.input.payload), parseExact(output.message.payload));
+    return diffJson(parseExact(step.input.payload), parseExact(output.message.payload));
   } catch {
     return undefined;
   }
@@ -32,7 +32,7 @@ export function pathOf(steps: readonly TraceStep[]): Path {
 }
 
 /** Whether a step modifies payloads. */
-const writes = (node: { type: string; config?: unknown }) =>
+const modifiesPayload = (node: { type: string; config?: unknown }) =>
   node.type === "mapping" || node.type === "transformation";
 
 /** Whether a message reaches a node unmodified on every path. */
@@ -43,14 +43,14 @@ export function isUnchangedAt(
   },
   node: string,
 ): boolean {
-  const open = [node];
-  const seen = new Set(open);
-  for (let nodeId = open.pop(); nodeId !== undefined; nodeId = open.pop()) {
+  const stack = [node];
+  const seen = new Set(stack);
+  for (let nodeId = stack.pop(); nodeId !== undefined; nodeId = stack.pop()) {
     for (const { source_id: from, target_id: to } of graph.edges) {
       if (to !== nodeId || seen.has(from)) continue;
-      if (graph.nodes.some((each) => each.id === from && writes(each))) return false;
+      if (graph.nodes.some((node) => node.id === from && modifiesPayload(node))) return false;
       seen.add(from);
-      open.push(from);
+      stack.push(from);
     }
   }
   return true;

@@ -4,7 +4,7 @@ import type { DeadLetter } from "../../../api/deadLetters";
 type MessageView = Schemas["MessageView"];
 type Sample = Schemas["Sample"];
 
-const HAPPENED = ["event", "create", "update", "delete", "snapshot"] as const;
+const OPERATIONS = ["event", "create", "update", "delete", "snapshot"] as const;
 
 /** Converts a message to a trace input, without its ingest time. */
 export function sampleOf(message: MessageView): Sample {
@@ -15,7 +15,10 @@ export function sampleOf(message: MessageView): Sample {
 }
 
 /** The entries whose values are strings. */
-function textsOf(members: Iterable<[string, unknown]>, names?: readonly string[]): Record<string, string> {
+function stringEntries(
+  members: Iterable<[string, unknown]>,
+  names?: readonly string[],
+): Record<string, string> {
   const texts: Record<string, string> = {};
   for (const [name, value] of members)
     if (typeof value === "string" && names?.includes(name) !== false) texts[name] = value;
@@ -26,11 +29,11 @@ function textsOf(members: Iterable<[string, unknown]>, names?: readonly string[]
 export function viewOf({ message, content, message_id: id }: DeadLetter): MessageView | undefined {
   if (!content || typeof message !== "object" || message === null) return undefined;
   const fields = new Map<string, unknown>(Object.entries(message));
-  const key = textsOf(fields, ["key", "database", "schema", "table"]);
-  const metadata = textsOf(Object.entries(fields.get("metadata") ?? {}));
+  const key = stringEntries(fields, ["key", "database", "schema", "table"]);
+  const metadata = stringEntries(Object.entries(fields.get("metadata") ?? {}));
   return {
     id,
-    operation: HAPPENED.find((each) => each === fields.get("operation")) ?? "event",
+    operation: OPERATIONS.find((operation) => operation === fields.get("operation")) ?? "event",
     ...key,
     ...(Object.keys(metadata).length > 0 ? { metadata } : {}),
     payload: content.payload,

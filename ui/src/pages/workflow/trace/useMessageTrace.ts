@@ -1,7 +1,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import type { Schemas } from "../../../api/client";
-import { lettersQuery } from "../../../api/deadLetters";
+import { deadLettersQuery } from "../../../api/deadLetters";
 import { traceQuery } from "../../../api/trace";
 import { versionQuery } from "../../../api/workflows";
 import { useLive } from "../../../app/live";
@@ -17,13 +17,13 @@ type MessageView = Schemas["MessageView"];
 export interface TracedMessage {
   readonly message: MessageView;
   /** The message as it entered the graph; `undefined` if that is not stored. */
-  readonly entered: MessageView | undefined;
+  readonly original: MessageView | undefined;
   /** Its sequence number, and the run that the number belongs to. */
-  readonly place?: { readonly seq: number | undefined; readonly epoch: number | undefined };
+  readonly position?: { readonly seq: number | undefined; readonly epoch: number | undefined };
 }
 
 /** Traces a message through the live version to each sink. */
-export function useMessageTrace(id: string, { message, entered, place }: TracedMessage) {
+export function useMessageTrace(id: string, { message, original, position }: TracedMessage) {
   const can = useCan()("traceMessage");
   const status = useLive((live) => live.metricsByWorkflow[id]?.status);
   const version = status?.version ?? undefined;
@@ -35,25 +35,25 @@ export function useMessageTrace(id: string, { message, entered, place }: TracedM
     const running = document === undefined ? undefined : parseExact(document);
     return graphOf(isObject(running) ? running : {});
   }, [document]);
-  const isWhole = entered !== undefined && entered.truncated == null;
+  const isComplete = original !== undefined && original.truncated == null;
   const trace = useQuery({
-    ...traceQuery(id, version ?? 0, document ?? "", sampleOf(entered ?? message)),
-    enabled: document !== undefined && isWhole,
+    ...traceQuery(id, version ?? 0, document ?? "", sampleOf(original ?? message)),
+    enabled: document !== undefined && isComplete,
   });
   const deadLetters = useQuery({
-    ...lettersQuery(id, { message: message.id, closed: true }, { limit: 100 }),
+    ...deadLettersQuery(id, { message: message.id, closed: true }, { limit: 100 }),
     // An unreachable sink may still reject it later.
     refetchInterval: 5_000,
   });
   const isKnown = deadLetters.data?.nodes.every((node) => node.answered) === true;
   // Sequence numbers from another run may refer to another node's log.
-  const seq = place && place.epoch === status?.epoch ? place.seq : undefined;
+  const seq = position && position.epoch === status?.epoch ? position.seq : undefined;
   const sinkDeliveries = deliveries({
     status,
     seq,
     trace: trace.data,
     graph,
-    letters: isKnown ? deadLetters.data?.data : undefined,
+    deadLetters: isKnown ? deadLetters.data?.data : undefined,
   });
-  return { version, isWhole, trace, seq, known: sinkDeliveries };
+  return { version, isComplete, trace, seq, deliveries: sinkDeliveries };
 }

@@ -17,30 +17,33 @@ export const needsReview = (probe: Probe) => !probe.ok || findingsOf(probe).leng
 export function CheckResults({
   source,
   sink,
-  isNext = false,
+  autoFocus = false,
 }: {
   source: Probe;
   sink?: Probe;
   /** Takes focus, because the user requested it and it may be below the fold. */
-  isNext?: boolean;
+  autoFocus?: boolean;
 }) {
-  const works = source.ok && sink?.ok !== false;
-  const ends = [[text.needs.source, source] as const, ...(sink ? [[text.needs.sink, sink] as const] : [])];
+  const passed = source.ok && sink?.ok !== false;
+  const probes = [
+    [text.checks.source, source] as const,
+    ...(sink ? [[text.checks.sink, sink] as const] : []),
+  ];
   const containerRef = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    if (isNext) containerRef.current?.focus();
-  }, [isNext]);
+    if (autoFocus) containerRef.current?.focus();
+  }, [autoFocus]);
   return (
     <Alert
       ref={containerRef}
       tabIndex={-1}
-      color={works ? "yellow" : "red"}
-      role={works ? "status" : "alert"}
-      title={works ? text.known : text.mend}
+      color={passed ? "yellow" : "red"}
+      role={passed ? "status" : "alert"}
+      title={passed ? text.reviewWarnings : text.fixErrors}
       data-testid="needed"
     >
       <Stack gap="md">
-        {ends
+        {probes
           .filter(([, probe]) => needsReview(probe))
           .map(([title, probe]) => (
             <section key={title} aria-label={title}>

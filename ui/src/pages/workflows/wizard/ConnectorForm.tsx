@@ -33,32 +33,33 @@ export function ConnectorForm({
   onChange: (next: SelectedConnector) => void;
 }) {
   const [isOpen, { toggle }] = useDisclosure(false);
-  const ours = choice.kinds.flatMap(
-    (kind) => connectors.find((each) => `${each.direction}s` === side && each.type === kind) ?? [],
+  const available = choice.types.flatMap(
+    (kind) =>
+      connectors.find((connector) => `${connector.direction}s` === side && connector.type === kind) ?? [],
   );
-  const connector = ours.find((each) => each.type === value.type);
+  const connector = available.find((item) => item.type === value.type);
   if (!connector) return null;
   // Pointers are used as input IDs, and both sides have a host.
   const pointer = `/${side}/config`;
-  const own: Form["own"] = {
+  const customFields: Form["customFields"] = {
     ...databaseFields(side, connector, { ...value }, pointer),
     [`${pointer}/host`]: (props) => (
       <HostField
         {...props}
-        isFirst={side === "sources"}
+        autoFocus={side === "sources"}
         onAddress={(addressFields) => onChange({ ...value, config: { ...value.config, ...addressFields } })}
       />
     ),
   };
-  const { short, long, rest, needed } = templateFields(connector, choice.asked);
-  const isWrong = ([name]: (typeof rest)[number]) =>
+  const { short, long, rest, needed } = templateFields(connector, choice.extraFields);
+  const hasError = ([name]: (typeof rest)[number]) =>
     problems.some((problem) => `${problem.pointer}/`.startsWith(`${childPointer(pointer, name)}/`));
-  const showsRest = isOpen || rest.some(isWrong);
+  const showsRest = isOpen || rest.some(hasError);
   const field = (name: string, schema: Schema) => (
     <Field
       key={name}
       schema={schema}
-      label={text.asked[`${connector.type}.${name}`] ?? text.asked[name] ?? name}
+      label={text.fieldLabels[`${connector.type}.${name}`] ?? text.fieldLabels[name] ?? name}
       pointer={childPointer(pointer, name)}
       value={member(value.config, name)}
       onChange={(next) => onChange({ ...value, config: withMember(value.config, name, next) })}
@@ -71,26 +72,26 @@ export function ConnectorForm({
       label={text.kind}
       value={value.type}
       onChange={(event) => onChange({ type: event.currentTarget.value })}
-      data={ours.map((each) => ({ value: each.type, label: each.title }))}
+      data={available.map((item) => ({ value: item.type, label: item.title }))}
     />
   );
   // The address comes before the credentials.
-  const isPlaced = short.some(([name]) => name === "host");
+  const hasHost = short.some(([name]) => name === "host");
   return (
     <Fieldset legend={title} p="sm">
-      <FormContext value={{ root: connector.schema as Schema, problems, readOnly: false, own }}>
+      <FormContext value={{ root: connector.schema as Schema, problems, readOnly: false, customFields }}>
         <Stack gap="sm" key={connector.type}>
-          {ours.length > 1 && !isPlaced && kind}
-          {!isPlaced && others}
+          {available.length > 1 && !hasHost && kind}
+          {!hasHost && others}
           {short.length > 0 && (
             <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="sm" verticalSpacing="sm">
-              {ours.length > 1 && isPlaced && kind}
+              {available.length > 1 && hasHost && kind}
               {short.map(([name, schema]) => (
                 <Box key={name}>{field(name, schema)}</Box>
               ))}
             </SimpleGrid>
           )}
-          {isPlaced && others}
+          {hasHost && others}
           {rest.some(([name]) => name === "table") && (
             <Text size="xs" c="dimmed">
               {text.targetTables}
@@ -98,7 +99,7 @@ export function ConnectorForm({
           )}
           <div>
             <Button size="compact-sm" variant="subtle" aria-expanded={showsRest} onClick={toggle}>
-              {text.rest}
+              {text.otherSettings}
             </Button>
           </div>
           {showsRest && rest.map(([name, schema]) => field(name, schema))}

@@ -18,7 +18,9 @@ function useDatabase(workflow: string): string | undefined {
   const { data } = useQuery({ ...connectionQuery("sources", source ?? ""), enabled: source !== undefined });
   const { data: connectors = [] } = useQuery(connectorsQuery);
   const type = scalar(member(data?.document, "type"));
-  const connector = connectors.find((each) => each.direction === "source" && each.type === type);
+  const connector = connectors.find(
+    (connector) => connector.direction === "source" && connector.type === type,
+  );
   const properties = (connector?.schema as Schema | undefined)?.properties;
   return properties?.["tables"] && properties["snapshot"] ? source : undefined;
 }
@@ -37,7 +39,7 @@ export function Readiness({ workflow }: { workflow: string }) {
   if (isFetching) {
     return (
       <Text size="sm" c="dimmed" role="status">
-        {text.asking}
+        {text.checking}
       </Text>
     );
   }

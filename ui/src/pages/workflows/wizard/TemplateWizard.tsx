@@ -34,15 +34,15 @@ interface CheckResult {
   readonly source: Probe | undefined;
   readonly sink: Probe | undefined;
   /** Validation errors that prevented a connection test. */
-  readonly refused: readonly { readonly side: Side; readonly error: unknown }[];
+  readonly errors: readonly { readonly side: Side; readonly error: unknown }[];
   /** The configuration that was tested. Any change requires a new test. */
-  readonly of: string;
+  readonly bundleText: string;
 }
 
 /** The validation errors of the source and sink. */
 const problemsOf = (checked: CheckResult | undefined): ProblemAt[] =>
-  (checked?.refused ?? []).flatMap(({ side, error }) =>
-    attachToFields(asProblem(error).at).map((problem) => ({
+  (checked?.errors ?? []).flatMap(({ side, error }) =>
+    attachToFields(asProblem(error).errors).map((problem) => ({
       ...problem,
       pointer: `/${side}${problem.pointer}`,
     })),
@@ -66,54 +66,57 @@ export function TemplateWizard({
   const [from, setSource] = useState<SelectedConnector>();
   const [to, setSink] = useState<SelectedConnector>();
   /** The first connector available on this node. */
-  const usual = ({ kinds }: ConnectorOptions): SelectedConnector => ({
-    type: kinds.find((kind) => connectors.some(({ type }) => type === kind)) ?? kinds[0] ?? "",
+  const defaultConnector = ({ types }: ConnectorOptions): SelectedConnector => ({
+    type: types.find((kind) => connectors.some(({ type }) => type === kind)) ?? types[0] ?? "",
   });
-  const source = withDefaults(from ?? usual(template.source), template.source, id);
-  const sink = withDefaults(to ?? usual(template.sink), template.sink, id);
-  const unbuilt = [source, sink].find((end) => !connectors.some(({ type }) => type === end.type));
-  const whole = printExact(wizardBundle({ id, name: name.trim() || id }, source, sink));
+  const source = withDefaults(from ?? defaultConnector(template.source), template.source, id);
+  const sink = withDefaults(to ?? defaultConnector(template.sink), template.sink, id);
+  const unavailable = [source, sink].find(
+    (connection) => !connectors.some(({ type }) => type === connection.type),
+  );
+  const bundleText = printExact(wizardBundle({ id, name: name.trim() || id }, source, sink));
   const check = useMutation({
     mutationFn: async (): Promise<CheckResult> => {
-      const refused: { side: Side; error: unknown }[] = [];
-      const testEndpoint = async (side: Side, end: ConfiguredConnector) => {
+      const errors: { side: Side; error: unknown }[] = [];
+      const testEndpoint = async (side: Side, connection: ConfiguredConnector) => {
         try {
-          return await testConnection(side, { ...end });
+          return await testConnection(side, { ...connection });
         } catch (error) {
-          refused.push({ side, error });
+          errors.push({ side, error });
           return undefined;
         }
       };
       const probes = await Promise.all([testEndpoint("sources", source), testEndpoint("sinks", sink)]);
-      return { source: probes[0], sink: probes[1], refused, of: whole };
+      return { source: probes[0], sink: probes[1], errors, bundleText };
     },
-    onSuccess: (found) => {
-      if ([found.source, found.sink].every((probe) => probe && !needsReview(probe))) make.mutate();
+    onSuccess: (checkResult) => {
+      if ([checkResult.source, checkResult.sink].every((probe) => probe && !needsReview(probe)))
+        create.mutate();
     },
   });
-  const make = useMutation({
+  const create = useMutation({
     mutationFn: async () => {
-      await importBundle(whole, false);
+      await importBundle(bundleText, false);
       try {
         await startWorkflow(id);
-        return { id, refused: undefined };
+        return { id, startError: undefined };
       } catch (error) {
-        return { id, refused: asProblem(error) };
+        return { id, startError: asProblem(error) };
       }
     },
     onSuccess: async (result) => {
       await Promise.all(
         ["workflows", "sources", "sinks"].map((key) => client.invalidateQueries({ queryKey: [key] })),
       );
-      if (result.refused) return;
-      notifications.show({ message: text.made(result.id) });
+      if (result.startError) return;
+      notifications.show({ message: text.created(result.id) });
       await navigate({ to: "/workflows/$id", params: { id: result.id } });
     },
   });
-  const checked = check.data?.of === whole ? check.data : undefined;
-  const works = checked?.source?.ok === true && checked.sink?.ok === true;
+  const checked = check.data?.bundleText === bundleText ? check.data : undefined;
+  const passed = checked?.source?.ok === true && checked.sink?.ok === true;
   const problems = problemsOf(checked);
-  const result = make.data;
+  const result = create.data;
   return (
     <Modal
       // Open only once the fields exist, so that the first one receives focus.
@@ -129,7 +132,7 @@ export function TemplateWizard({
         noValidate
         onSubmit={(event) => {
           event.preventDefault();
-          if (works) make.mutate();
+          if (passed) create.mutate();
           else check.mutate();
         }}
       >
@@ -137,7 +140,9 @@ export function TemplateWizard({
           <Text size="sm" c="dimmed">
             {template.hint}
           </Text>
-          {unbuilt && connectors.length > 0 && <Alert color="yellow" title={text.notBuilt(unbuilt.type)} />}
+          {unavailable && connectors.length > 0 && (
+            <Alert color="yellow" title={text.notBuilt(unavailable.type)} />
+          )}
           <TextInput
             label={text.name}
             description={<NewId id={id} />}
@@ -164,17 +169,17 @@ export function TemplateWizard({
             value={sink}
             onChange={setSink}
           />
-          <Problems title={text.mend} problems={problems} onGo={focusField} />
-          {checked?.refused
-            .filter(({ error }) => asProblem(error).at.length === 0)
+          <Problems title={text.fixErrors} problems={problems} onNavigate={focusField} />
+          {checked?.errors
+            .filter(({ error }) => asProblem(error).errors.length === 0)
             .map(({ side, error }) => (
               <ErrorAlert key={side} error={error} />
             ))}
           {checked?.source && checked.sink && !result && [checked.source, checked.sink].some(needsReview) && (
-            <CheckResults source={checked.source} sink={checked.sink} isNext />
+            <CheckResults source={checked.source} sink={checked.sink} autoFocus />
           )}
-          {make.error && <ErrorAlert error={make.error} />}
-          {result?.refused && (
+          {create.error && <ErrorAlert error={create.error} />}
+          {result?.startError && (
             <>
               <Text size="sm">
                 {text.notStarted(result.id)}{" "}
@@ -182,7 +187,7 @@ export function TemplateWizard({
                   {text.open}
                 </LinkAnchor>
               </Text>
-              <ErrorAlert error={result.refused} />
+              <ErrorAlert error={result.startError} />
             </>
           )}
           <Group justify="flex-end" gap="xs">
@@ -190,8 +195,8 @@ export function TemplateWizard({
               {base.action.cancel}
             </Button>
             {!result && (
-              <Button type="submit" loading={check.isPending || make.isPending}>
-                {works ? text.anyway : text.check}
+              <Button type="submit" loading={check.isPending || create.isPending}>
+                {passed ? text.startAnyway : text.check}
               </Button>
             )}
           </Group>

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { printExact } from "../../../format/exact";
-import { addressOf } from "./address";
+import { parseAddress } from "./address";
 
-const read = (typed: string) => {
-  const addressFields = addressOf(typed);
+const read = (inputText: string) => {
+  const addressFields = parseAddress(inputText);
   return addressFields && (JSON.parse(printExact(addressFields)) as unknown);
 };
 
@@ -17,6 +17,6 @@ test("parses a full URL and leaves a host name unchanged", () => {
     sslmode: "require",
   });
   expect(read("mysql://db")).toEqual({ host: "db" });
-  for (const typed of ["db.example.com", "postgres://", "postgres://a:b:c/d", "postgres://%ff@db"])
-    expect(read(typed)).toBeUndefined();
+  for (const inputText of ["db.example.com", "postgres://", "postgres://a:b:c/d", "postgres://%ff@db"])
+    expect(read(inputText)).toBeUndefined();
 });

@@ -16,10 +16,10 @@ export function templateFields({ schema }: Pick<Connector, "schema">, more: read
   const fieldsFor = (names: Iterable<string>): Fields =>
     [...names].flatMap((name) => (properties[name] ? [[name, properties[name]] as const] : []));
   const first = new Set([...required, ...LONG, ...more].filter((name) => !SHORT.includes(name)));
-  const short: Fields = fieldsFor(SHORT).map(([name, each]) => [name, omit(each, "description")]);
+  const short: Fields = fieldsFor(SHORT).map(([name, property]) => [name, omit(property, "description")]);
   // The table list's full syntax is described on the source's page.
-  const long: Fields = fieldsFor(first).map(([name, each]) =>
-    name === "tables" ? [name, omit(each, "description")] : [name, each],
+  const long: Fields = fieldsFor(first).map(([name, property]) =>
+    name === "tables" ? [name, omit(property, "description")] : [name, property],
   );
   const rest = fieldsFor(Object.keys(properties).filter((name) => !SHORT.includes(name) && !first.has(name)));
   return { short, long, rest, needed: ["host", ...required] };

@@ -7,11 +7,11 @@ const strings = workflowText.template;
 /** The options for a template's source or sink. */
 export interface ConnectorOptions {
   /** Connector types, the most common first. */
-  readonly kinds: readonly string[];
+  readonly types: readonly string[];
   /** Prefilled settings. `id` is the workflow's ID. */
-  readonly given?: (id: string) => JsonObject;
+  readonly defaults?: (id: string) => JsonObject;
   /** Extra fields to show besides the connector's usual ones. */
-  readonly asked?: readonly string[];
+  readonly extraFields?: readonly string[];
 }
 
 /** A template that connects two systems, whose source and sink are configured and tested. */
@@ -27,58 +27,73 @@ export interface WizardTemplate {
 const DATABASES = ["postgres", "mysql", "sqlite", "yugabyte"];
 const BROKERS = ["kafka", "nats", "redis", "rabbitmq_queue", "mqtt"];
 
-const CHANGES: ConnectorOptions = { kinds: ["postgres_cdc", "mysql_cdc"] };
-const WEBHOOK: ConnectorOptions = { kinds: ["webhook"], given: (path) => ({ path }), asked: ["secret"] };
-const BROKER: ConnectorOptions = { kinds: BROKERS };
+const CDC: ConnectorOptions = { types: ["postgres_cdc", "mysql_cdc"] };
+const WEBHOOK: ConnectorOptions = {
+  types: ["webhook"],
+  defaults: (path) => ({ path }),
+  extraFields: ["secret"],
+};
+const BROKER: ConnectorOptions = { types: BROKERS };
 /** For messages that do not come from a table. */
 const TABLE: ConnectorOptions = {
-  kinds: DATABASES,
-  given: (id) => ({ table: id.replaceAll("-", "_") }),
-  asked: ["table"],
+  types: DATABASES,
+  defaults: (id) => ({ table: id.replaceAll("-", "_") }),
+  extraFields: ["table"],
 };
 /** Write the whole message, so that it includes the table and operation. */
-const WHOLE = { format: "json" };
+const FULL_MESSAGE = { format: "json" };
 
 const fileOf = (id: string) => ({ filename: `data/${id}.ndjson` });
 
-function copy(
-  key: keyof typeof strings.copies,
+function wizardTemplate(
+  key: keyof typeof strings.wizards,
   name: string,
   source: ConnectorOptions,
   sink: ConnectorOptions,
 ): WizardTemplate {
-  return { key, ...strings.copies[key], name, source, sink };
+  return { key, ...strings.wizards[key], name, source, sink };
 }
 
 export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
-  copy("databaseDatabase", "database-to-database", CHANGES, { kinds: DATABASES }),
-  copy("databaseSearch", "database-to-search", CHANGES, {
-    kinds: ["elasticsearch"],
-    given: () => ({ index: "{table}" }),
+  wizardTemplate("databaseDatabase", "database-to-database", CDC, { types: DATABASES }),
+  wizardTemplate("databaseSearch", "database-to-search", CDC, {
+    types: ["elasticsearch"],
+    defaults: () => ({ index: "{table}" }),
   }),
-  copy("databaseFile", "database-to-files", CHANGES, {
-    kinds: ["file"],
-    given: (id) => ({ ...fileOf(id), ...WHOLE }),
+  wizardTemplate("databaseFile", "database-to-files", CDC, {
+    types: ["file"],
+    defaults: (id) => ({ ...fileOf(id), ...FULL_MESSAGE }),
   }),
-  copy("databaseWebhook", "database-to-webhook", CHANGES, { kinds: ["http"], given: () => WHOLE }),
-  copy("databaseBroker", "database-to-broker", CHANGES, { kinds: BROKERS, given: () => WHOLE }),
-  copy("databaseMongodb", "database-to-mongodb", CHANGES, {
-    kinds: ["mongodb"],
-    given: () => ({ collection: "{table}" }),
+  wizardTemplate("databaseWebhook", "database-to-webhook", CDC, {
+    types: ["http"],
+    defaults: () => FULL_MESSAGE,
   }),
-  copy("webhookDatabase", "webhook-to-database", WEBHOOK, TABLE),
-  copy("webhookBroker", "webhook-to-broker", WEBHOOK, BROKER),
-  copy("webhookBucket", "webhook-to-bucket", WEBHOOK, {
-    kinds: ["s3", "gcs", "azure_blob"],
-    given: () => ({ key_prefix: "dt={yyyy-MM-dd}/" }),
+  wizardTemplate("databaseBroker", "database-to-broker", CDC, {
+    types: BROKERS,
+    defaults: () => FULL_MESSAGE,
   }),
-  copy("brokerDatabase", "broker-to-database", BROKER, TABLE),
-  copy("brokerFile", "broker-to-file", BROKER, { kinds: ["file"], given: fileOf }),
-  copy("serviceDatabase", "service-to-database", { kinds: ["http"], asked: ["data_path", "id"] }, TABLE),
-  copy(
+  wizardTemplate("databaseMongodb", "database-to-mongodb", CDC, {
+    types: ["mongodb"],
+    defaults: () => ({ collection: "{table}" }),
+  }),
+  wizardTemplate("webhookDatabase", "webhook-to-database", WEBHOOK, TABLE),
+  wizardTemplate("webhookBroker", "webhook-to-broker", WEBHOOK, BROKER),
+  wizardTemplate("webhookBucket", "webhook-to-bucket", WEBHOOK, {
+    types: ["s3", "gcs", "azure_blob"],
+    defaults: () => ({ key_prefix: "dt={yyyy-MM-dd}/" }),
+  }),
+  wizardTemplate("brokerDatabase", "broker-to-database", BROKER, TABLE),
+  wizardTemplate("brokerFile", "broker-to-file", BROKER, { types: ["file"], defaults: fileOf }),
+  wizardTemplate(
+    "serviceDatabase",
+    "service-to-database",
+    { types: ["http"], extraFields: ["data_path", "id"] },
+    TABLE,
+  ),
+  wizardTemplate(
     "csvDatabase",
     "csv-to-database",
-    { kinds: ["file"], given: () => ({ format: "csv", mode: "once" }) },
+    { types: ["file"], defaults: () => ({ format: "csv", mode: "once" }) },
     TABLE,
   ),
 ];
@@ -103,9 +118,9 @@ export interface SelectedConnector {
 /** The effective configuration: the user's edits, or else the template's defaults. */
 export const withDefaults = (
   { type, config }: SelectedConnector,
-  { given }: ConnectorOptions,
+  { defaults }: ConnectorOptions,
   id: string,
 ): ConfiguredConnector => ({
   type,
-  config: config ?? given?.(id) ?? {},
+  config: config ?? defaults?.(id) ?? {},
 });
